@@ -65,11 +65,11 @@ from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.dataset.forecast import Progress
-    from fieldcam.importing.scans import VideoScan
     from fieldcam.report.summary import ForecastSummary
     from fieldcam.storage.spreadsheets.calipers import CaliperTable
     from fieldcam.storage.store.store import StoreReader
     from fieldcam.vision.pipeline import Pipeline
+    from fieldcam.workflows.importing.video_scans import VideoScan
 
 StrPath = str | os.PathLike[str]
 Day = date | str
@@ -552,7 +552,7 @@ class Scan:
     @property
     def problems(self) -> tuple[Reason, ...]:
         """Why a scan from `scan_video` should be filmed again, each with a `code` and a `text`."""
-        from fieldcam.importing.run import UNSIZED
+        from fieldcam.workflows.importing.run import UNSIZED
 
         if self._filmed is None:
             return ()
@@ -693,9 +693,9 @@ def scan_video(
     Warns:
         UserWarning: If the file is damaged, or a tag in a stereo video has no pass.
     """
-    from fieldcam.importing.requests import ImportRequest
-    from fieldcam.importing.scans import scan_clusters
     from fieldcam.storage.store.folder import find_data_path
+    from fieldcam.workflows.importing.requests import ImportRequest
+    from fieldcam.workflows.importing.video_scans import scan_clusters
 
     if phone not in (True, False) or phone == (calibration is not None):
         raise InputError(

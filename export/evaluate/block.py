@@ -18,7 +18,6 @@ from fieldcam._util.atomic import check_target, write_target
 from fieldcam._util.command_line import Json, Roles, Switch
 from fieldcam._util.text import sanitize
 from fieldcam.dataset.forecast import check_records, load_clusters
-from fieldcam.evaluation.calipers import read_caliper_table
 from fieldcam.growth.assumptions import Question
 from fieldcam.report.growth_text import unread_lines
 from fieldcam.report.growth_warnings import format_warnings
@@ -28,6 +27,7 @@ from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Matcher, Settings
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.workflows.evaluation.calipers import read_caliper_table
 
 
 def evaluate(

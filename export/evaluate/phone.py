@@ -24,12 +24,12 @@ from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
 from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.errors import InputError
-from fieldcam.importing.requests import ImportRequest, Outcome
-from fieldcam.importing.run import run_import
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import TAG_SIZE_MM
+from fieldcam.workflows.importing.requests import ImportRequest, Outcome
+from fieldcam.workflows.importing.run import run_import
 
 FOLDER = Path("export/.cache/phone")
 BLOCK = "Phone"

@@ -102,8 +102,8 @@ def _check_machine() -> Check:
 
 def check_clock() -> Check:
     """Check that the system date is plausible."""
-    from fieldcam.session.setup import format_clock_warning, to_visit_date
     from fieldcam.storage.store.store import now
+    from fieldcam.workflows.walk.setup import format_clock_warning, to_visit_date
 
     day = to_visit_date(now())
     warning = format_clock_warning(day, ())

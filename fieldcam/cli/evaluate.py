@@ -12,9 +12,9 @@ from fieldcam.cli.options import DataFolder, Name, answer_to
 from fieldcam.growth.assumptions import Question
 
 if TYPE_CHECKING:
-    from fieldcam.evaluation.comparison import CaliperComparison
     from fieldcam.storage.spreadsheets.calipers import CaliperTable
     from fieldcam.storage.store.seasons import StoredSeason
+    from fieldcam.workflows.evaluation.comparison import CaliperComparison
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"
@@ -39,9 +39,9 @@ def evaluate(
         csv: Write the metrics as a table.
         report: Write an HTML report with plots and the pictures of the worst clusters.
     """
-    from fieldcam.evaluation.comparison import compare_block
-    from fieldcam.evaluation.documents import comparison_document
-    from fieldcam.evaluation.text import format_comparison
+    from fieldcam.workflows.evaluation.comparison import compare_block
+    from fieldcam.workflows.evaluation.documents import comparison_document
+    from fieldcam.workflows.evaluation.text import format_comparison
 
     _check_targets(csv, report)
     table = None if calipers is None else _read_table(calipers, block, blank, role)
@@ -55,8 +55,8 @@ def evaluate(
 
 def _read_table(calipers: Path, block: str, blank: str | None, roles: Roles) -> CaliperTable:
     """Read the table given with `--calipers`, and say what was not read of it."""
-    from fieldcam.evaluation.calipers import read_caliper_table
     from fieldcam.report.growth_text import unread_lines
+    from fieldcam.workflows.evaluation.calipers import read_caliper_table
 
     table = read_caliper_table(calipers, block, dict(roles), blank)
     if table.summary and table.summary.unread:
@@ -79,8 +79,8 @@ def _write_files(
     csv: Path | None, report: Path | None, found: CaliperComparison, season: StoredSeason
 ) -> None:
     from fieldcam._util.atomic import write_target
-    from fieldcam.evaluation.documents import comparison_csv
-    from fieldcam.evaluation.page import render_comparison_page, render_worst_clusters
+    from fieldcam.workflows.evaluation.documents import comparison_csv
+    from fieldcam.workflows.evaluation.page import render_comparison_page, render_worst_clusters
 
     if csv is not None:
         write_target(csv, comparison_csv(found).encode())

@@ -32,7 +32,7 @@ from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity
 from fieldcam.types.videos import PHONE_NOTICE, TAG_SIZE_REASON
 
 if TYPE_CHECKING:
-    from fieldcam.importing.requests import (
+    from fieldcam.workflows.importing.requests import (
         ImportedScan,
         ImportReport,
         ImportRequest,
@@ -106,9 +106,9 @@ def import_captures(
             another.
         accept_confirm: Also use the scans that have a photo with the verdict CONFIRM.
     """
-    from fieldcam.importing.requests import ImportRequest
-    from fieldcam.importing.run import withdraw_import
     from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.workflows.importing.requests import ImportRequest
+    from fieldcam.workflows.importing.run import withdraw_import
 
     if replace and withdraw:
         raise InputError("--replace and --withdraw exclude each other.", "Give one of them.")
@@ -172,11 +172,11 @@ def _ask_for_length_mm() -> float:
 
 def _import(request: ImportRequest, as_json: bool) -> None:
     """Run an import, print its summary, and raise unless all that could go in did."""
-    from fieldcam.importing.requests import Outcome
     from fieldcam.storage.store.folder import remember_camera
+    from fieldcam.workflows.importing.requests import Outcome
 
     notice = load_verified_models(request.data).notice
-    from fieldcam.importing.pair_folders import UNTAGGED
+    from fieldcam.workflows.importing.pair_folders import UNTAGGED
 
     report = _run_with_progress(request)
     if request.is_phone:
@@ -220,8 +220,8 @@ def _import(request: ImportRequest, as_json: bool) -> None:
 
 def _run_with_progress(request: ImportRequest) -> ImportReport:
     """Run an import, and print each pass when it is measured and whenever its outcome changes."""
-    from fieldcam.importing.requests import format_sizes
-    from fieldcam.importing.run import run_import
+    from fieldcam.workflows.importing.requests import format_sizes
+    from fieldcam.workflows.importing.run import run_import
 
     printed: dict[tuple[str, str], object] = {}
     with open_progress(None) as update:

@@ -23,8 +23,8 @@ from fieldcam.errors import RECOVERY_EXPLANATION, CorruptDatabaseError, InputErr
 from fieldcam.storage.store.folder import check_not_remote, is_remote
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.backlog import BacklogOutcome
     from fieldcam.storage.store.recovery import VerifyReport
+    from fieldcam.workflows.reprocessing.backlog import BacklogOutcome
 
 REPAIR_HINT = (
     "Run `fieldcam recover` to repair the log and the database. Restore other files from a copy"
@@ -142,11 +142,11 @@ def _confirm_recovery(path: Path) -> bool:
 
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
-    from fieldcam.dataset.backlog import analyze_backlog, list_backlog
     from fieldcam.storage.store.tables import open_with_tables
     from fieldcam.storage.sync.state import list_remotes
     from fieldcam.types.state import WorkerConfig
     from fieldcam.worker.submission import start_analysis
+    from fieldcam.workflows.reprocessing.backlog import analyze_backlog, list_backlog
 
     with open_with_tables(path) as store:
         if not (waiting := len(list_backlog(store))):

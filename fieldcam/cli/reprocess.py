@@ -24,18 +24,18 @@ from fieldcam.storage.journal.entries import REPROCESS_OPERATOR
 from fieldcam.types import Matcher, Method, ReasonCode, Settings, Status
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.recalibration import CalibrationChange, Recalibration
-    from fieldcam.dataset.reprocess import (
+    from fieldcam.storage.store.seasons import StoredSeason
+    from fieldcam.storage.store.store import Store
+    from fieldcam.types.state import WorkerConfig
+    from fieldcam.worker.batch import Pool
+    from fieldcam.workflows.reprocessing.reanalysis import (
         Activation,
         AnalysisConfig,
         Candidate,
         ReprocessOutcome,
         ResultTotals,
     )
-    from fieldcam.storage.store.seasons import StoredSeason
-    from fieldcam.storage.store.store import Store
-    from fieldcam.types.state import WorkerConfig
-    from fieldcam.worker.batch import Pool
+    from fieldcam.workflows.reprocessing.recalibration import CalibrationChange, Recalibration
 
 INACTIVE_MESSAGE = (
     "The new results are stored but inactive, so growth and the screens are unchanged."
@@ -101,10 +101,10 @@ def reprocess(
         workers: The number of local processes (default: one per core, as memory allows).
         scheduler: The address of a Dask scheduler, such as `tcp://office:8786`.
     """
-    from fieldcam.dataset.reprocess import AnalysisConfig
     from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.storage.store.tables import open_with_tables
     from fieldcam.types.state import WorkerConfig
+    from fieldcam.workflows.reprocessing.reanalysis import AnalysisConfig
 
     is_correction = calibration is not None or undo
     if is_correction and (block is None or day is None):
@@ -126,7 +126,7 @@ def reprocess(
             if calibration is None:
                 _undo_correction(store, season, day, setup, as_json)
                 return
-            from fieldcam.dataset.recalibration import plan_recalibration
+            from fieldcam.workflows.reprocessing.recalibration import plan_recalibration
 
             plan = plan_recalibration(store, season, day, calibration)
             problems = _analyze_visit(
@@ -151,14 +151,14 @@ def reprocess(
 def _list_candidates(
     store: Store, block: str | None, config: AnalysisConfig | None
 ) -> list[Candidate]:
-    from fieldcam.dataset.reprocess import list_candidates
+    from fieldcam.workflows.reprocessing.reanalysis import list_candidates
 
     return list_candidates([store.choose_season(block)] if block else store.iter_seasons(), config)
 
 
 def _revert(store: Store, block: str | None, as_json: bool) -> None:
     """Make each capture's original analysis result active again and print what changed."""
-    from fieldcam.dataset.reprocess import activate_results
+    from fieldcam.workflows.reprocessing.reanalysis import activate_results
 
     activation = activate_results(store, _list_candidates(store, block, None))
     if as_json:
@@ -178,7 +178,7 @@ def _finish_run(
     store: Store, captures: list[Candidate], outcomes: Sequence[ReprocessOutcome], use: bool
 ) -> _RunSummary:
     """Summarize a run, and make its results the active ones if `use` is true."""
-    from fieldcam.dataset.reprocess import activate_results, compute_totals
+    from fieldcam.workflows.reprocessing.reanalysis import activate_results, compute_totals
 
     both = [
         (candidate.season, candidate.capture.result, candidate.new_result)
@@ -215,7 +215,7 @@ def _open_pool(
 def _analyze(
     store: Store, pending: Sequence[Candidate], workers: AbstractContextManager[Pool]
 ) -> list[ReprocessOutcome]:
-    from fieldcam.dataset.reprocess import reprocess_captures
+    from fieldcam.workflows.reprocessing.reanalysis import reprocess_captures
 
     if not pending:
         return []
@@ -227,7 +227,7 @@ def _analyze_visit(
     store: Store, plan: Recalibration, config: AnalysisConfig, workers: AbstractContextManager[Pool]
 ) -> list[ReprocessOutcome]:
     """Analyze the captures that lack a result with the new calibration; return the failures."""
-    from fieldcam.dataset.recalibration import try_calibration
+    from fieldcam.workflows.reprocessing.recalibration import try_calibration
 
     def list_pending() -> list[Candidate]:
         return [
@@ -255,9 +255,9 @@ def _correct(
     as_json: bool,
 ) -> None:
     """Switch a visit's analyzed captures to their new calibration, and print what changed."""
-    from fieldcam.dataset.recalibration import apply_recalibration
-    from fieldcam.dataset.reprocess import compute_totals
     from fieldcam.worker.analyzer import VisionBackend
+    from fieldcam.workflows.reprocessing.reanalysis import compute_totals
+    from fieldcam.workflows.reprocessing.recalibration import apply_recalibration
 
     change = apply_recalibration(store, plan, config, VisionBackend(setup).measure_at)
     season = store.load_season(plan.season.block.id)
@@ -303,8 +303,8 @@ def _correct(
 def _undo_correction(
     store: Store, season: StoredSeason, day: date, setup: WorkerConfig, as_json: bool
 ) -> None:
-    from fieldcam.dataset.recalibration import undo_recalibration
     from fieldcam.worker.analyzer import VisionBackend
+    from fieldcam.workflows.reprocessing.recalibration import undo_recalibration
 
     change = undo_recalibration(store, season, day, VisionBackend(setup).measure_at)
     first = (

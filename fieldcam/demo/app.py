@@ -19,10 +19,6 @@ from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
 from fieldcam.commands.state import WalkState
 from fieldcam.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
-from fieldcam.session import messages
-from fieldcam.session.messages import Listener
-from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
@@ -38,6 +34,10 @@ from fieldcam.types import DataKind
 from fieldcam.types.state import AnalysisState
 from fieldcam.vision.model_registry import find_models
 from fieldcam.web.addresses import ListenAddress
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.setup import WalkSetup
 
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."

@@ -16,11 +16,11 @@ from fieldcam.capturing.calibration import store_fixed_calibration
 from fieldcam.commands.blocks import import_route
 from fieldcam.demo.truth import load_truth
 from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
-from fieldcam.session.walk import WalkConfig
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting
 from fieldcam.types.state import WorkerConfig
+from fieldcam.workflows.walk.live_walk import WalkConfig
 
 FOLDER = Path(__file__).with_name("recording")
 CALIBRATION, SAMPLES = FOLDER / "camera.yml", FOLDER / "samples.csv"

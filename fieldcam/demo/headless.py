@@ -17,13 +17,13 @@ from fieldcam.commands.visit import OpenVisit, VisitState
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.demo.truth import TrueFruitlet, load_truth
 from fieldcam.errors import AnalysisError, InputError
-from fieldcam.session import messages
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import AnalysisState
 from fieldcam.worker.submission import AnalysisFailed
+from fieldcam.workflows.walk import messages
 
 
 @dataclass(frozen=True, slots=True)

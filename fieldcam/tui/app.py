@@ -18,9 +18,6 @@ from fieldcam.commands.state import WalkState
 from fieldcam.dataset.forecast import write_block_report
 from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.session import messages
-from fieldcam.session.interface import Walk
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.store.folder import remember_camera
 from fieldcam.tui.appearance import Appearance, Switch
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
@@ -57,6 +54,9 @@ from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.tui.widgets.basic import PlainScrollBar
 from fieldcam.types import EntryId
 from fieldcam.vision.model_registry import Models
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.setup import WalkSetup
 
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."

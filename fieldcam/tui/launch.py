@@ -17,9 +17,6 @@ from fieldcam.errors import (
     MissingRowsError,
     StorageError,
 )
-from fieldcam.session.messages import Listener
-from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.storage.store.folder import remember_camera
 from fieldcam.storage.store.recovery import check_images, recover, run_startup_check
 from fieldcam.storage.store.store import Store
@@ -34,6 +31,9 @@ from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import Models
 from fieldcam.web.addresses import ListenAddress
+from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.setup import WalkSetup
 
 
 def launch_app(

@@ -15,8 +15,6 @@ from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.dataset.checks import ListPhotos
-from fieldcam.session.interface import Walk
-from fieldcam.session.messages import Measured
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text import check as text
 from fieldcam.tui.text.walk import Band
@@ -33,6 +31,8 @@ from fieldcam.tui.widgets.sketch import (
 from fieldcam.types import DetectionRef, Ellipse, EntryId
 from fieldcam.types.results import TAP_RADIUS, PointPx, SpanPx, find_tapped, make_unsized
 from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import Measured
 
 CLOSE_UP_WIDTHS = 3.0
 """The side of the picture in which a circle is fitted, in widths of the first circle."""

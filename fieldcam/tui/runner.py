@@ -10,7 +10,6 @@ from pathlib import Path
 
 from fieldcam._util import system
 from fieldcam._util.systemd import ServiceState, get_service_manager
-from fieldcam.session.setup import WalkSetup
 from fieldcam.tui import appearance, sound
 from fieldcam.tui.app import WALK_BINDINGS, FieldcamApp
 from fieldcam.tui.appearance import Appearance, choose_appearance
@@ -23,6 +22,7 @@ from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.types.state import CameraState
 from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
 from fieldcam.web.addresses import ListenAddress
+from fieldcam.workflows.walk.setup import WalkSetup
 
 VARIABLE_CHOICES = {
     sound.VARIABLE: sound.CHOICES,

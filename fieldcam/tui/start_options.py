@@ -11,9 +11,9 @@ from textual.message import Message
 from fieldcam._util import system
 from fieldcam.camera.discovery import check_camera_present
 from fieldcam.errors import DeviceError, UnsupportedSystemError
-from fieldcam.session.interface import Walk
-from fieldcam.session.messages import Listener
 from fieldcam.storage.store.folder import LOG_NAME, NO_CAMERA_NAME, find_database
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import Listener
 
 StartWalk = Callable[[Listener], Walk]
 """Starts a walk that sends its messages to the listener."""

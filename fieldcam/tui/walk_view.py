@@ -4,7 +4,6 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import Band, build_band
 from fieldcam.tui.widgets.sketch import (
@@ -15,6 +14,7 @@ from fieldcam.tui.widgets.sketch import (
     sketch_photo,
 )
 from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
+from fieldcam.workflows.walk.messages import Previewed
 
 
 @dataclass(frozen=True, eq=False)

@@ -24,14 +24,14 @@ from benchmarks.workloads import ANSWER, KEY, log_events, use_sixel
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.demo.block import VISITS
-from fieldcam.session import messages
-from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
 from fieldcam.tui.runner import run_app
 from fieldcam.types import DataKind, Preview, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.previews import PreviewProcess
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.live_walk import LiveWalk
 
 PAIR = Figure("analysis of one pair", goal=0.35)
 TOTAL_CPU = Figure("CPU time of the demo's walk")

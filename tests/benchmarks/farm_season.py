@@ -22,10 +22,10 @@ from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
 from fieldcam.commands.scans import to_pixel
-from fieldcam.session.setup import to_visit_date
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import Store, now
 from fieldcam.types import EntryId
+from fieldcam.workflows.walk.setup import to_visit_date
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
 """The days count back from the app's current visit date, so that it resumes the last visit."""

@@ -21,12 +21,12 @@ import fieldcam
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.demo.app import DemoApp, DemoRun, run_demo
 from fieldcam.demo.block import CALIBRATION
-from fieldcam.session import messages
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
+from fieldcam.workflows.walk import messages
 
 KEY, ANSWER = "~", "Pressed"
 

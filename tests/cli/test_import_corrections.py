@@ -27,8 +27,6 @@ from fieldcam.commands.scans import locate_detection
 from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
-from fieldcam.importing.files import Video, hash_video
-from fieldcam.importing.view_selection import Decoder
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.fold import fold
@@ -37,6 +35,8 @@ from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.types import DataKind, Expectation, SavedCapture, Status
 from fieldcam.types.serialization import EncodedResult
+from fieldcam.workflows.importing.files import Video, hash_video
+from fieldcam.workflows.importing.view_selection import Decoder
 
 pytestmark = pytest.mark.integration
 FIRST, SECOND = date(2026, 5, 21), date(2026, 5, 25)

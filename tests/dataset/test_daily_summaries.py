@@ -13,7 +13,6 @@ from fieldcam.commands.checks import remove
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
-from fieldcam.session.device_status import load_device_status
 from fieldcam.storage.journal.events import (
     ClusterConfirmed,
     Kept,
@@ -26,6 +25,7 @@ from fieldcam.storage.journal.events import (
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.text.history import format_correction
 from fieldcam.types import SavedCapture
+from fieldcam.workflows.walk.device_status import load_device_status
 
 
 @pytest.fixture

@@ -92,7 +92,7 @@ def test_demo_fails_if_the_analysis_stops(
     def start(setup: object, data: object, changed: object, limits: object) -> Supervisor:
         return Supervisor(setup, None, changed, command=("false",))  # type: ignore[arg-type]
 
-    monkeypatch.setattr("fieldcam.session.walk.start_analysis", start)
+    monkeypatch.setattr("fieldcam.workflows.walk.live_walk.start_analysis", start)
     assert main(["demo", "--data", str(tmp_path)]) == ExitCode.INTERNAL
     assert "The analysis stopped" in capsys.readouterr().err
 

@@ -25,14 +25,14 @@ from fieldcam.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.errors import StorageFullError
-from fieldcam.importing.requests import Progress, UserAnswer
-from fieldcam.importing.run import run_import, withdraw_import
-from fieldcam.session import messages
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tui.list_check import Control
 from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.workflows.importing.requests import Progress, UserAnswer
+from fieldcam.workflows.importing.run import run_import, withdraw_import
+from fieldcam.workflows.walk import messages
 from seasons.checks import check_folder, check_stop, identify, identify_refs, read_lists
 from seasons.equipment import BLURRED, DRIFTED, SD_MM, OrchardPhone, OrchardWalk, Scene
 from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard

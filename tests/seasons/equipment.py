@@ -20,9 +20,6 @@ from support.walks.live import WalkHarness
 from support.walks.stepped import SteppedWalk
 
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError
-from fieldcam.importing.files import Video
-from fieldcam.importing.requests import ImportRequest
-from fieldcam.importing.view_selection import PassExtractor
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -42,6 +39,9 @@ from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from fieldcam.vision.monocular.adjustment import CORNERS
 from fieldcam.vision.providers import CPU
+from fieldcam.workflows.importing.files import Video
+from fieldcam.workflows.importing.requests import ImportRequest
+from fieldcam.workflows.importing.view_selection import PassExtractor
 from seasons.orchard import Fruit
 
 SD_MM = 0.1

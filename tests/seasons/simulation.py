@@ -58,11 +58,11 @@ def _equip(
 ) -> Sequence[WalkingCrew | FilmingCrew]:
     give_each_folder_its_disk(patch)
     patch.setenv(PROVIDERS_VARIABLE, GPU)
-    patch.setattr("fieldcam.session.shutter.now", SteppingClock())
+    patch.setattr("fieldcam.workflows.walk.shutter.now", SteppingClock())
     patch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
     # These threads follow the wall clock. The checks update the tables themselves.
     for service in ("BackgroundTables", "BackgroundVerifier"):
-        patch.setattr(f"fieldcam.session.walk.{service}", Mock(return_value=Mock()))
+        patch.setattr(f"fieldcam.workflows.walk.live_walk.{service}", Mock(return_value=Mock()))
     if orchard.equipment is not Equipment.WALK:
         is_phone = orchard.equipment is Equipment.PHONE
         camera = OrchardPhone(folder) if is_phone else OrchardRecorder(folder)

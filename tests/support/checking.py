@@ -6,12 +6,12 @@ from typing import Any, cast
 
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.checks import load_list_photos
-from fieldcam.session.interface import Walk
-from fieldcam.session.messages import Measured
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tui.list_check import CheckView, Control, ListCheck
 from fieldcam.types import DetectionRef
 from fieldcam.types.scans import FruitletList
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import Measured
 from support.factories.states import StubWalk
 from support.requests import Request, apply
 

@@ -2,12 +2,12 @@
 
 from export.__main__ import main
 from export.evaluate.paper.scores import Evaluation, score_results, summarize_times
-from fieldcam.evaluation.comparison import compare_scans
-from fieldcam.evaluation.page import render_comparison_page
-from fieldcam.evaluation.scans import TrialScan
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import BlockRecord, SizeSource
+from fieldcam.workflows.evaluation.comparison import compare_scans
+from fieldcam.workflows.evaluation.page import render_comparison_page
+from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 from support.cli import Capture
 from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
 

@@ -19,15 +19,15 @@ import pytest
 from PIL import Image
 
 from fieldcam.errors import VideoError
-from fieldcam.importing.requests import ImportReport, ImportRequest
-from fieldcam.importing.run import run_import
-from fieldcam.importing.view_selection import Decoder
 from fieldcam.storage.store.folder import Objects
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import TAG_SIZE_MM, Expectation, PixelFormat, SavedCapture
 from fieldcam.types.passes import PassResult
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo, make_trajectory_point
+from fieldcam.workflows.importing.requests import ImportReport, ImportRequest
+from fieldcam.workflows.importing.run import run_import
+from fieldcam.workflows.importing.view_selection import Decoder
 from support.factories.results import encoded
 from support.phone_loops import CENTERS_MM, DIAMETERS_MM, LOOP, analyze, film
 from support.recorded_pairs import ImmediateAnalyzer

@@ -14,14 +14,14 @@ from textual.pilot import Pilot
 from textual.widgets import Input
 
 from fieldcam.errors import CameraUnpluggedError
-from fieldcam.session.messages import Listener
-from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.storage.store.store import open_store
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.start_options import StartOptions
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
+from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.setup import WalkSetup
 from support.screens import SMALL, text_of
 
 

@@ -15,11 +15,11 @@ import numpy as np
 
 from fieldcam.cli import main
 from fieldcam.demo.block import VISITS
-from fieldcam.importing.cache import open_cache
-from fieldcam.importing.view_selection import Decoder, PassExtractor
 from fieldcam.types import TAG_SIZE_MM, ImageU8, WalkRoute
 from fieldcam.types.videos import VideoContents, VideoInfo
 from fieldcam.vision.tags import detect_tags, render_tag_cells
+from fieldcam.workflows.importing.cache import open_cache
+from fieldcam.workflows.importing.view_selection import Decoder, PassExtractor
 
 FRAMES_PER_S, FRAMES_PER_PASS = 8, 76
 LOOP = range(11, 67)

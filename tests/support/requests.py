@@ -9,9 +9,9 @@ from fieldcam.commands import CommandOutcome
 from fieldcam.commands.checks import ShownList, add_hidden, confirm_list
 from fieldcam.commands.fruitlets import Pick, add_by_hand, record_statement
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.session.interface import Walk
 from fieldcam.storage.journal.events import Missing
 from fieldcam.types import Answer
+from fieldcam.workflows.walk.interface import Walk
 
 Command = Callable[..., str | CommandOutcome]
 

@@ -22,14 +22,14 @@ from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
 from fieldcam.commands.state import WalkState
-from fieldcam.session.messages import Changed, Listener, Message
-from fieldcam.session.setup import WalkSetup
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
 from fieldcam.tui.widgets.pictures import Drawn, Picture
+from fieldcam.workflows.walk.messages import Changed, Listener, Message
+from fieldcam.workflows.walk.setup import WalkSetup
 from support.factories.states import StubWalk
 from support.pinned import GOLDEN, WRITE
 

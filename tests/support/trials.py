@@ -9,10 +9,10 @@ import numpy as np
 
 from fieldcam.commands.scans import store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.evaluation.calipers import read_caliper_table
-from fieldcam.evaluation.comparison import compare_block
-from fieldcam.evaluation.documents import comparison_document
 from fieldcam.storage.formats.output import Json
+from fieldcam.workflows.evaluation.calipers import read_caliper_table
+from fieldcam.workflows.evaluation.comparison import compare_block
+from fieldcam.workflows.evaluation.documents import comparison_document
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store

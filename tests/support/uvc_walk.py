@@ -10,13 +10,13 @@ from fieldcam.camera.discovery import CameraFinder
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import finish_scan
-from fieldcam.session.messages import CameraFailed, Message, Saved
-from fieldcam.session.walk import WalkConfig
 from fieldcam.storage.journal.events import BlockCreated, TagAssigned
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
+from fieldcam.workflows.walk.live_walk import WalkConfig
+from fieldcam.workflows.walk.messages import CameraFailed, Message, Saved
 from support.requests import SHOOT, STOP_PREVIEW, do
 
 TAG_ID = 8

@@ -11,11 +11,11 @@ from typing import TypeVar
 from support.factories.results import CAMERA
 from support.requests import SHOOT
 
-from fieldcam.session.messages import Message, Saved
-from fieldcam.session.walk import LiveWalk
 from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from fieldcam.worker.supervisor import Supervisor
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Message, Saved
 from torture.faulty_worker import HOPELESS, fault_of
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.long_row import QuickCamera, open_row

@@ -18,7 +18,8 @@ from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.commands.navigation import go_to, skip_cluster
 from fieldcam.commands.scans import finish_scan
-from fieldcam.session.messages import (
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import (
     ConfirmationRequested,
     Done,
     Message,
@@ -26,7 +27,6 @@ from fieldcam.session.messages import (
     Saved,
     StorageFailed,
 )
-from fieldcam.session.walk import LiveWalk
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.long_row import QuickCamera, open_row
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields
 from typing import Self
 
-from fieldcam.session.messages import Message, Saved
 from fieldcam.storage.store.recovery import run_startup_check, verify_folder
 from fieldcam.storage.store.store import Store, StoreReader
+from fieldcam.workflows.walk.messages import Message, Saved
 
 
 @dataclass(slots=True)

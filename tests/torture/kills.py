@@ -22,14 +22,14 @@ from support.terminals import Terminal
 
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import SignalInterrupt, UiKilledError
-from fieldcam.session.messages import Listener, Message
-from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store, open_read_only
 from fieldcam.tui.runner import run_app
 from fieldcam.types import EntryId
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Listener, Message
 from torture.faulty_worker import TREACHEROUS
 from torture.inspection import Announced, Losses, announcement, inspect, missing
 from torture.long_row import QuickCamera, open_folder, open_row

@@ -24,12 +24,12 @@ from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.commands.navigation import skip_cluster
 from fieldcam.errors import StorageError
-from fieldcam.session.messages import Done, Message, Saved
-from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.store.connection import connect
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId
 from fieldcam.worker.submission import VerdictReady
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Done, Message, Saved
 from torture.disks import Disk, keep_fraction
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.long_row import QuickCamera, open_folder, open_row

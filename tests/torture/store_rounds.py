@@ -20,12 +20,12 @@ from typing import Any
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
 from fieldcam.errors import StorageError, StorageFullError
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.journal.events import Added, BlockCreated, PhotoNoted
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.types import DataKind
+from fieldcam.workflows.walk.setup import WalkSetup
 from torture.inspection import Announced, inspect
 
 

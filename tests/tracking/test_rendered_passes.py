@@ -31,11 +31,11 @@ from export.evaluate.pass_scores import (
 from export.evaluate.passes import format_operators, format_report, load_cluster
 from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
-from fieldcam.evaluation.comparison import compare_scans
-from fieldcam.evaluation.scans import TrialScan
 from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.types import Presence, Sighting
 from fieldcam.types.scans import Ambiguity
+from fieldcam.workflows.evaluation.comparison import compare_scans
+from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 
 pytestmark = pytest.mark.integration
 LOOPS = Path(__file__).parents[1] / "samples/loops"

@@ -6,10 +6,10 @@ from time import sleep
 from support.walks.live import ScriptedAnalysis, ScriptedCamera
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.session.messages import Listener
-from fieldcam.session.walk import LiveWalk
 from fieldcam.tui.runner import run_app
 from fieldcam.types import RawPair
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Listener
 
 EXPOSED = "exposed"
 

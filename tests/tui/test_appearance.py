@@ -18,7 +18,6 @@ from textual.color import Color
 from textual.renderables.digits import DIGITS3X3_BOLD
 from textual.theme import Theme
 
-from fieldcam.session.messages import Previewed
 from fieldcam.tui import terminal
 from fieldcam.tui.appearance import (
     DARK,
@@ -36,6 +35,7 @@ from fieldcam.tui.terminal import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to
 from fieldcam.tui.widgets.histogram import EIGHTHS
 from fieldcam.types import PixelFormat, Status
 from fieldcam.types.scans import NextStep
+from fieldcam.workflows.walk.messages import Previewed
 
 pytestmark = pytest.mark.integration
 

@@ -14,7 +14,6 @@ from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, wit
 
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.session.messages import Done, Measured
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.screens.check_screen import CheckScreen
 from fieldcam.tui.sound import Tune
@@ -23,6 +22,7 @@ from fieldcam.tui.widgets.basic import BigButton
 from fieldcam.types import Presence
 from fieldcam.types.aiming import Guide
 from fieldcam.web.protocol import Tap
+from fieldcam.workflows.walk.messages import Done, Measured
 
 pytestmark = pytest.mark.integration
 STRAGGLER = Sphere(9, np.array([-44.0, -36.0, 10.0]), 5.0)

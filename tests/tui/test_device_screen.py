@@ -12,8 +12,6 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.session.device_status import Battery, Disk
-from fieldcam.session.messages import Refused
 from fieldcam.tui.screens import device_screen
 from fieldcam.tui.text.device import (
     describe_battery,
@@ -24,6 +22,8 @@ from fieldcam.tui.text.device import (
 )
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.vision.calibration.drift import TagSizes
+from fieldcam.workflows.walk.device_status import Battery, Disk
+from fieldcam.workflows.walk.messages import Refused
 
 pytestmark = pytest.mark.integration
 

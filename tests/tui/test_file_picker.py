@@ -6,10 +6,10 @@ import pytest
 from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import FIRST_DAY, small_store
 
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.dialogs.file_picker import FileDialog, FolderTree
 from fieldcam.tui.dialogs.setup import SetupDialogs
+from fieldcam.workflows.walk.setup import WalkSetup
 
 
 @pytest.mark.integration

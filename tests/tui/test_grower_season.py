@@ -20,7 +20,6 @@ from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.dataset.progress import BlockProgress, load_stored_progress
 from fieldcam.dataset.spreadsheets import load_spreadsheets
 from fieldcam.errors import InputError
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store
@@ -29,6 +28,7 @@ from fieldcam.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.start import format_due
 from fieldcam.types import DataKind
+from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
 FIRST, SECOND = date(2026, 5, 18), date(2026, 5, 22)

@@ -13,7 +13,6 @@ from support.walks.revisited import LEAF, revisited, without
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE
-from fieldcam.session.messages import CameraFailed, CameraReady
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.widgets.basic import KeyFooter, PlainText
@@ -23,6 +22,7 @@ from fieldcam.types import DataKind, Status
 from fieldcam.types.aiming import Coverage, Guide
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
+from fieldcam.workflows.walk.messages import CameraFailed, CameraReady
 
 pytestmark = pytest.mark.integration
 

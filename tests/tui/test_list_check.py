@@ -25,7 +25,6 @@ from fieldcam.commands.scans import finish_scan, store_shown_numbers
 from fieldcam.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.checks import list_unchecked
-from fieldcam.session.messages import Measured
 from fieldcam.tui.list_check import Control
 from fieldcam.types import (
     AnalysisResult,
@@ -42,6 +41,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
 from fieldcam.types.scans import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
+from fieldcam.workflows.walk.messages import Measured
 
 pytestmark = pytest.mark.integration
 TAG = 11

@@ -12,8 +12,6 @@ from fieldcam.commands.navigation import go_to, step
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.session.messages import Saved
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.store.store import Store
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.appearance import Appearance, ImageStyle
@@ -21,6 +19,8 @@ from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.keys import RESERVED_KEYS, read_keys
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.workflows.walk.messages import Saved
+from fieldcam.workflows.walk.setup import WalkSetup
 
 NO_IMAGES = Appearance(ImageStyle.NONE)
 PATHS = ("", "o", "v", "g", "i", "e")

@@ -11,7 +11,6 @@ from textual.events import Key
 
 from fieldcam.commands.navigation import go_to_next_tree
 from fieldcam.commands.scans import finish_scan
-from fieldcam.session.messages import ConfirmationRequested
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.walk import WalkQuestion
 from fieldcam.tui.keys import list_key_commands
@@ -19,6 +18,7 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Status
 from fieldcam.types.scans import NextStep
+from fieldcam.workflows.walk.messages import ConfirmationRequested
 
 pytestmark = pytest.mark.integration
 

@@ -11,9 +11,9 @@ from fieldcam.cli import main
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import DataKind, Setting
+from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
 

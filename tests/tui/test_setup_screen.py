@@ -15,8 +15,6 @@ from textual.widgets import Input, OptionList
 from fieldcam.commands.captures import write_note
 from fieldcam.commands.errors import DateChange
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.session.messages import DateConfirmationRequested
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.journal.events import BlockDescribed
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store
@@ -26,6 +24,8 @@ from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.setup import Subject
 from fieldcam.types import Setting
+from fieldcam.workflows.walk.messages import DateConfirmationRequested
+from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
 

@@ -26,7 +26,6 @@ from fieldcam.commands.subject import TOO_LATE, CommandSubject
 from fieldcam.commands.undo import redo, undo_in_cluster
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.session.messages import CorruptionFound, StorageFailed
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.viewfinder.control import Viewfinder
@@ -38,6 +37,7 @@ from fieldcam.types.state import CameraState
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.pairing import BrowserPairing
 from fieldcam.web.protocol import PageContent, Tap
+from fieldcam.workflows.walk.messages import CorruptionFound, StorageFailed
 
 pytestmark = pytest.mark.integration
 TAPS = {

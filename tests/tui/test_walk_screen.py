@@ -25,15 +25,6 @@ from fieldcam.commands.scans import finish_scan, store_final_numbers
 from fieldcam.commands.undo import redo, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
-from fieldcam.session.messages import (
-    CameraFailed,
-    CameraReady,
-    ConfirmationRequested,
-    Done,
-    Refused,
-    Saved,
-    StorageFailed,
-)
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import join_shutter_keys
 from fieldcam.tui.screens.walk_screen import WalkScreen
@@ -54,6 +45,15 @@ from fieldcam.types.aiming import Guide, LiveRing
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.worker.submission import VerdictReady
+from fieldcam.workflows.walk.messages import (
+    CameraFailed,
+    CameraReady,
+    ConfirmationRequested,
+    Done,
+    Refused,
+    Saved,
+    StorageFailed,
+)
 
 pytestmark = pytest.mark.integration
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Exposure(PixelFormat.RGB8, START))

@@ -21,8 +21,6 @@ from textual._context import active_app
 
 from fieldcam.errors import StorageFullError
 from fieldcam.report.photos import Crop
-from fieldcam.session.messages import Listener
-from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.walk_screen import WalkScreen
@@ -31,6 +29,8 @@ from fieldcam.types import AnalysisResult, Detection, Flag, Presence, SavedCaptu
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.server import ViewfinderServer
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Listener
 
 pytestmark = pytest.mark.browser
 ANGLES_DEG = (0, 20, -20, 40, -40, 10, -10, 30, -30)

@@ -29,14 +29,14 @@ from fieldcam.errors import (
     ModelError,
     WorkerStoppedError,
 )
-from fieldcam.importing.requests import ImportRequest, Outcome
-from fieldcam.importing.run import run_import
 from fieldcam.types import Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.worker import supervisor as supervising
 from fieldcam.worker.protocol import Ping, Reply, Request, WarmUp
 from fieldcam.worker.supervisor import Supervisor, WorkerProcess
+from fieldcam.workflows.importing.requests import ImportRequest, Outcome
+from fieldcam.workflows.importing.run import run_import
 
 pytestmark = pytest.mark.integration
 

@@ -13,7 +13,6 @@ from export.evaluate.paper.pairs import (
 from export.evaluate.paper.scores import Evaluation, Timing, score_results, summarize_times
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
-from fieldcam.evaluation.calipers import explain_no_overlap, list_table_notes, load_entered_table
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
@@ -25,6 +24,11 @@ from fieldcam.storage.spreadsheets.calipers import CaliperTable
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import Association
 from fieldcam.types import BlockRecord, is_pause, parse_fruit_number
+from fieldcam.workflows.evaluation.calipers import (
+    explain_no_overlap,
+    list_table_notes,
+    load_entered_table,
+)
 
 STORED_RESULTS = "stored results"
 """The name of the result set that the data folder holds."""

@@ -11,8 +11,8 @@ from export.evaluate.paper.pairs import (
 )
 from export.evaluate.paper.scores import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
 from export.evaluate.paper.sizes import SizeErrors
-from fieldcam.evaluation.documents import flatten_figures
 from fieldcam.storage.formats.output import Json, format_csv, round_all, round_optional
+from fieldcam.workflows.evaluation.documents import flatten_figures
 
 SCHEMA_VERSION = 2
 ALL_DAYS = "all"

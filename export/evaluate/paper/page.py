@@ -23,10 +23,10 @@ from export.evaluate.paper.scores import (
 )
 from export.evaluate.paper.sizes import SizeErrors, reportable_pct
 from fieldcam._util.text import format_count, format_signed
-from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS
-from fieldcam.evaluation.plots import format_day, plot_bland_altman
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 from fieldcam.tracking.tracks import Association
+from fieldcam.workflows.evaluation.agreement import MIN_PAIRS_FOR_LIMITS
+from fieldcam.workflows.evaluation.plots import format_day, plot_bland_altman
 
 NO_VALUE = "\N{EN DASH}"
 SIZE_METHOD = (

@@ -8,13 +8,13 @@ from typing import TypeVar
 import numpy as np
 
 from fieldcam._util.text import format_count
-from fieldcam.evaluation.agreement import (
+from fieldcam.types import Floats, FruitletRecord, Presence
+from fieldcam.workflows.evaluation.agreement import (
     MIN_CASES,
     MIN_PAIRS_FOR_LIMITS,
     Agreement,
     compute_agreement,
 )
-from fieldcam.types import Floats, FruitletRecord, Presence
 
 OUTLIER_Z = 3.0
 """The z-score within a visit at which a size is excluded (paper, "Fruitlet Sizing")."""

@@ -11,11 +11,11 @@ import numpy as np
 from export.evaluate.paper.pairs import SizePair, get_paired_sizes
 from export.evaluate.paper.sizes import line_r2
 from fieldcam._util.text import format_signed
-from fieldcam.evaluation.agreement import if_reportable
-from fieldcam.evaluation.plots import PAGE_IN, format_day
 from fieldcam.report.page import Html
 from fieldcam.report.plots import CALIPERS, CAMERA, QUIET, draw_placeholder, render_svg
 from fieldcam.types import Floats
+from fieldcam.workflows.evaluation.agreement import if_reportable
+from fieldcam.workflows.evaluation.plots import PAGE_IN, format_day
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -16,7 +16,6 @@ from export.evaluate.paper.clusters import (
 )
 from export.evaluate.paper.pairs import SizePair, group_by_day, pair_sizes
 from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reportable_pct
-from fieldcam.evaluation.agreement import if_reportable
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
@@ -32,6 +31,7 @@ from fieldcam.types import (
     Presence,
 )
 from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.workflows.evaluation.agreement import if_reportable
 
 CALIPERS_S = 30.0
 """The time per cluster with calipers, as reported by growers (paper, "Fruitlet Sizing")."""

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import numpy as np
 
 from export.evaluate.paper.pairs import SizePair, SizingScore, get_paired_sizes, score_sizes
-from fieldcam.evaluation.agreement import if_reportable
 from fieldcam.types import Floats
+from fieldcam.workflows.evaluation.agreement import if_reportable
 
 
 @dataclass(frozen=True, slots=True)

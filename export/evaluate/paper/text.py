@@ -11,7 +11,7 @@ from export.evaluate.paper.pairs import (
 from export.evaluate.paper.scores import CALIPERS_S, Evaluation, FateScore, ResultSetScore, aapd
 from export.evaluate.paper.sizes import SizeErrors
 from fieldcam._util.text import format_count, format_interval, format_optional, format_table
-from fieldcam.evaluation.text import format_heading
+from fieldcam.workflows.evaluation.text import format_heading
 
 CALIPER_BASELINE = f"the paper's {CALIPERS_S:.0f} s for calipers"
 

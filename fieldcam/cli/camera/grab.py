@@ -93,9 +93,9 @@ def _capture_pairs(
     """
     from fieldcam.camera.discovery import open_camera
     from fieldcam.camera.grab import grab_pairs
-    from fieldcam.session.setup import format_clock_warning, to_visit_date
     from fieldcam.storage.store.folder import find_data_path
     from fieldcam.storage.store.store import now
+    from fieldcam.workflows.walk.setup import format_clock_warning, to_visit_date
 
     if (warning := format_clock_warning(to_visit_date(now()), ())) is not None:
         narrate(f"{warning} This date is used in the name of the output folder.")

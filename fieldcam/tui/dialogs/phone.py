@@ -11,14 +11,14 @@ from textual.app import App
 
 from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, load_block
 from fieldcam.errors import InputError
-from fieldcam.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files
-from fieldcam.importing.requests import ImportRequest, Outcome
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.types import Setting
 from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.videos import TAG_SIZE_REASON
+from fieldcam.workflows.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files
+from fieldcam.workflows.importing.requests import ImportRequest, Outcome
 
 DAY_LABEL = "Day (optional)"
 DAY_HINT = "Give the day only if the videos state none, or a wrong one."

@@ -10,16 +10,6 @@ from textual.app import App
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.errors import FieldcamError, InputError
-from fieldcam.session import messages
-from fieldcam.session.setup import (
-    MAX_TREES,
-    SetupState,
-    TreeInfo,
-    WalkSetup,
-    check_new_block,
-    check_trees,
-    format_typical_load,
-)
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
@@ -32,6 +22,16 @@ from fieldcam.tui.text.setup import (
 )
 from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.trunks import check_load, parse_girth_mm
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.setup import (
+    MAX_TREES,
+    SetupState,
+    TreeInfo,
+    WalkSetup,
+    check_new_block,
+    check_trees,
+    format_typical_load,
+)
 
 Change = Callable[[], str]
 """A function that writes a change and returns a status message."""

@@ -21,7 +21,6 @@ from fieldcam.dataset.progress import BlockProgress
 from fieldcam.dataset.spreadsheets import Spreadsheet, is_provisional, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.report.growth_text import reading_lines, unread_lines
-from fieldcam.session.setup import MAX_SAMPLED_TREES
 from fieldcam.storage.spreadsheets.blank_sheet import build_blank_workbook
 from fieldcam.storage.spreadsheets.ledger import IGNORE, LATERAL
 from fieldcam.storage.spreadsheets.summary import TableSummary
@@ -31,6 +30,7 @@ from fieldcam.tui.dialogs.file_picker import FileDialog
 from fieldcam.tui.dialogs.setup import BLOOM, TABLE_SUFFIXES, TARGET
 from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, titled
 from fieldcam.types.plausibility import format_setting_warning
+from fieldcam.workflows.walk.setup import MAX_SAMPLED_TREES
 
 USUAL_TREES, USUAL_CLUSTERS = 5, 14
 """The sample of the UMass protocol."""

@@ -9,12 +9,12 @@ from textual.containers import Horizontal
 from textual.widgets import Input, Label, OptionList
 
 from fieldcam.errors import InputError
-from fieldcam.session.setup import SetupState, TreeInfo
 from fieldcam.tui.dialogs.basic import MAX_NOTE_CHARS, PromptDialog
 from fieldcam.tui.text.setup import TREE_HEADING, format_tree_rows
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.types import Setting
 from fieldcam.types.plausibility import format_setting_warning
+from fieldcam.workflows.walk.setup import SetupState, TreeInfo
 
 HINT = "Enter: save and go on    Up, Down: other tree    Esc: done"
 CLEAR = "-"

@@ -10,14 +10,14 @@ from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import DateChange
 from fieldcam.commands.state import Stage, WalkState
 from fieldcam.errors import StorageError
-from fieldcam.session.interface import Walk
-from fieldcam.session.messages import ConfirmationRequested
-from fieldcam.session.setup import WalkSetup, format_day
 from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import EntryId
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import ConfirmationRequested
+from fieldcam.workflows.walk.setup import WalkSetup, format_day
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
 """A tag, its capture and the capture's stage."""

@@ -18,7 +18,6 @@ from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import FieldcamError
-from fieldcam.session.interface import Walk
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog
@@ -26,6 +25,7 @@ from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.widgets.basic import WIDE_COLUMNS, KeyFooter, PlainText, TopBar
 from fieldcam.types import WalkRoute, cluster_name
+from fieldcam.workflows.walk.interface import Walk
 
 _Found = TypeVar("_Found")
 _Params = ParamSpec("_Params")

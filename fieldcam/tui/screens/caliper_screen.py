@@ -15,7 +15,6 @@ from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.history import load_sheet_and_photo
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.interface import Walk
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog
@@ -28,6 +27,7 @@ from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table, t
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.types import HIGHEST_TAG_ID, Answer
+from fieldcam.workflows.walk.interface import Walk
 
 NUMBER_CHARACTERS = frozenset("0123456789.,+-")
 """USB calipers also type a sign, and a decimal comma in some countries."""

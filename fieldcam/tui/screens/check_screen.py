@@ -14,8 +14,6 @@ from fieldcam._util.text import format_count
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.undo import redo, undo_in_cluster
 from fieldcam.dataset.checks import ListPhotos, load_next_check
-from fieldcam.session.interface import Walk
-from fieldcam.session.messages import Measured
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.base_app import REPEAT_S
 from fieldcam.tui.keys import MENU_BINDING, find_action_key, make_configurable
@@ -28,6 +26,8 @@ from fieldcam.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.tui.widgets.check import CheckPanel
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.types.scans import ScanOutcome
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import Measured
 
 CHECK_KEYS = {
     Control.CONFIRM: ("y", "Confirm", "Confirm the list"),

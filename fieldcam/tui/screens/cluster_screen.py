@@ -18,7 +18,6 @@ from fieldcam.commands.undo import redo, undo_in_cluster
 from fieldcam.dataset.history import ClusterHistory, load_history
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.interface import Walk
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog
@@ -33,6 +32,7 @@ from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import mark_expected, sketch_photo
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import EntryId, SizeSource
+from fieldcam.workflows.walk.interface import Walk
 
 NO_PHOTO = "This cluster has no photo yet."
 NO_EARLIER_PHOTO = "There is no earlier photo."

@@ -12,13 +12,6 @@ from textual.containers import VerticalScroll
 
 from fieldcam._util.system import MEDIA_FOLDERS
 from fieldcam.commands.state import WalkState
-from fieldcam.session.device_status import (
-    EquipmentStatus,
-    load_device_status,
-    measure_tag_sizes,
-    read_batteries,
-)
-from fieldcam.session.interface import Walk
 from fieldcam.storage.sync.remotes import normalize_address
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.tui.screens.base import Page
@@ -35,6 +28,13 @@ from fieldcam.tui.text.device import (
 from fieldcam.tui.widgets.basic import PlainText, titled
 from fieldcam.vision.calibration.drift import TagSizes
 from fieldcam.vision.model_registry import Models
+from fieldcam.workflows.walk.device_status import (
+    EquipmentStatus,
+    load_device_status,
+    measure_tag_sizes,
+    read_batteries,
+)
+from fieldcam.workflows.walk.interface import Walk
 
 GPS_REFRESH_S = 2.0
 REMOTE_QUESTION = (

@@ -16,7 +16,6 @@ from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.summary import ForecastSummary
-from fieldcam.session.interface import Walk
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.basic import ChoiceDialog
 from fieldcam.tui.screens.base import FullScreen, Page
@@ -28,6 +27,7 @@ from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
 from fieldcam.tui.widgets.histogram import RateHistogram
 from fieldcam.types import EntryId, parse_fruit_number
+from fieldcam.workflows.walk.interface import Walk
 
 TRACKING_MESSAGE = "Tracking fruitlets across visits"
 

@@ -18,16 +18,6 @@ from textual.worker import get_current_worker
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_time_left
 from fieldcam.dataset.best_views import VisitComparison
-from fieldcam.importing.requests import (
-    HoldCode,
-    ImportReport,
-    ImportRequest,
-    ImportRow,
-    Outcome,
-    Progress,
-    UserAnswer,
-    format_sizes,
-)
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
@@ -41,6 +31,16 @@ from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE
+from fieldcam.workflows.importing.requests import (
+    HoldCode,
+    ImportReport,
+    ImportRequest,
+    ImportRow,
+    Outcome,
+    Progress,
+    UserAnswer,
+    format_sizes,
+)
 
 HEADINGS = "tag", "<file", "<day", "<outcome", "<sizes, mm"
 MAX_NAME = 20
@@ -124,7 +124,7 @@ class ImportScreen(FullScreen):
 
     @work(thread=True, exit_on_error=False)
     def _import(self, request: ImportRequest) -> None:
-        from fieldcam.importing.run import run_import  # It loads SciPy.
+        from fieldcam.workflows.importing.run import run_import  # It loads SciPy.
 
         worker = get_current_worker()
         started_s = monotonic()

@@ -23,7 +23,6 @@ from fieldcam.commands.visit import format_unfinished
 from fieldcam.dataset.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.interface import Walk
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import MENU_BINDING
 from fieldcam.tui.screens.base import Page
@@ -35,6 +34,7 @@ from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import ScanState, Stop
+from fieldcam.workflows.walk.interface import Walk
 
 SYMBOLS = {
     ScanState.TODO: ("○", "$foreground"),

@@ -9,8 +9,6 @@ from textual.content import Content
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.session.messages import Listener
-from fieldcam.session.setup import SetupState, WalkSetup
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.setup import Change, SetupDialogs, apply_change
 from fieldcam.tui.dialogs.trees import TreeTable
@@ -18,6 +16,8 @@ from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.text.setup import UNKNOWN, Line, Subject, build_lines
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.setup import SetupState, WalkSetup
 
 HINT = "Select a line to change it. Only the block is required."
 

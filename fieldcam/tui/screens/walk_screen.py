@@ -14,9 +14,6 @@ from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.commands.undo import redo
 from fieldcam.dataset.checks import ListPhotos, load_list_photos
 from fieldcam.dataset.history import load_last_photo
-from fieldcam.session.interface import Walk
-from fieldcam.session.messages import ConfirmationRequested, Listener, Previewed
-from fieldcam.session.previews import LIVE_S
 from fieldcam.tui.appearance import Switch, Tone
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
@@ -34,6 +31,9 @@ from fieldcam.tui.widgets.check import CheckPanel
 from fieldcam.tui.widgets.scan import ScanPanel
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import CameraState
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import ConfirmationRequested, Listener, Previewed
+from fieldcam.workflows.walk.previews import LIVE_S
 
 PROBLEM_S = 10.0
 WATCH_EVERY_S = 0.2

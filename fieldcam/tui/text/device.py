@@ -6,12 +6,12 @@ from textwrap import shorten
 
 from fieldcam._util.text import format_count
 from fieldcam.commands.state import SyncProgress
-from fieldcam.session.background import SyncSummary
-from fieldcam.session.device_status import Battery, Disk, is_battery_low
 from fieldcam.types import Exposure, GpsStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.vision.calibration.drift import MIN_CAPTURES, TAG_SIZE_BIAS, TagSizes
 from fieldcam.vision.model_registry import ModelFile, Models
+from fieldcam.workflows.walk.background import SyncSummary
+from fieldcam.workflows.walk.device_status import Battery, Disk, is_battery_low
 
 CAMERA_LABELS = {
     CameraState.OPENING: "opening",

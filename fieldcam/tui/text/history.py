@@ -8,11 +8,11 @@ from statistics import mean
 from fieldcam._util.text import format_count, format_interval
 from fieldcam.dataset.history import ClusterHistory
 from fieldcam.dataset.strips import PRESENCE_LABELS
-from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.storage.journal.season import Capture, Correction, Scan
 from fieldcam.types import EntryId, Presence
 from fieldcam.types.scans import FruitletList
+from fieldcam.workflows.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 
 DAY_HEADINGS = ("<visit", "photos", "fruitlets", "mean mm", "<sizes, mm")
 

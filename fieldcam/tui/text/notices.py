@@ -5,13 +5,13 @@ from dataclasses import dataclass
 from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.commands.errors import Alternative
-from fieldcam.session import messages
-from fieldcam.session.messages import SyncOutcome, SyncResult
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import cluster_name
 from fieldcam.types.scans import NextStep
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.messages import SyncOutcome, SyncResult
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,10 +5,10 @@ from enum import StrEnum
 from statistics import mean
 
 from fieldcam._util.text import format_count
-from fieldcam.session.setup import SetupState, TreeInfo
 from fieldcam.storage.journal.events import VisitRedated
 from fieldcam.storage.journal.season import Block, Visit
 from fieldcam.types import TAG_SIZE_MM, Setting, SprayRecord
+from fieldcam.workflows.walk.setup import SetupState, TreeInfo
 
 UNKNOWN = "unknown"
 TREE_HEADING = f" {'Tree':20}{'Bloom clusters':18}Trunk girth"

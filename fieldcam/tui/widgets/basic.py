@@ -21,8 +21,8 @@ from textual.widgets import Button, DataTable, ProgressBar, Static
 
 from fieldcam.commands.state import WalkState
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.device_status import Battery, is_battery_low, read_batteries
 from fieldcam.tui.text.walk import Band, format_progress
+from fieldcam.workflows.walk.device_status import Battery, is_battery_low, read_batteries
 
 STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000

@@ -29,7 +29,6 @@ from fieldcam.report.photos import (
     list_extremes,
     place_labels,
 )
-from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.types import (
     Detection,
@@ -43,6 +42,7 @@ from fieldcam.types import (
 from fieldcam.types.aiming import Guide
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.scans import FruitletList
+from fieldcam.workflows.walk.messages import Previewed
 
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
 LIVE_FIELD_MM = 210.0

@@ -14,14 +14,14 @@ from support.walks.stored import flip_a_bit, forget_caches, list_events, small_s
 
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.state import Stage
-from fieldcam.dataset.backlog import list_backlog
 from fieldcam.errors import CorruptResultError, ExitCode
-from fieldcam.session.messages import CorruptionFound
 from fieldcam.storage.journal.events import Analyzed
 from fieldcam.storage.store.captures import read_result
 from fieldcam.storage.store.folder import Objects
 from fieldcam.storage.store.recovery import verify_folder
 from fieldcam.storage.store.store import open_read_only
+from fieldcam.workflows.reprocessing.backlog import list_backlog
+from fieldcam.workflows.walk.messages import CorruptionFound
 
 HARMS: dict[str, Callable[[Path], object]] = {
     "a bit": flip_a_bit,

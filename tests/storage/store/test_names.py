@@ -9,11 +9,11 @@ from support.sync import Laptop, Office
 from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.storage.store.store import Store
 from fieldcam.tui.dialogs import answers
+from fieldcam.workflows.walk.setup import WalkSetup
 
 NFC, NFD = "S\u00fcdhang 2", "Su\u0308dhang 2"
 SPELLINGS = (NFD, "S\u00fcdhang\u00a02", "\ufeffS\u00fcd\u200bhang 2", "S\u00fcdhang  2 ")

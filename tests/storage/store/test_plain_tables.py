@@ -15,7 +15,6 @@ from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair,
 import fieldcam
 from fieldcam.commands.scans import finish_scan
 from fieldcam.dataset.forecast import forecast_block
-from fieldcam.session.messages import Done
 from fieldcam.storage.journal.events import (
     BlockCreated,
     BlockMerged,
@@ -32,6 +31,7 @@ from fieldcam.storage.journal.events import (
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import TABLES, update_tables
+from fieldcam.workflows.walk.messages import Done
 
 SIZES = "SELECT date, tag, number, diameter_mm, rate_mm_per_day FROM fruitlets ORDER BY 1, 2, 3"
 

@@ -29,7 +29,6 @@ from support.walks.stored import (
 )
 
 import fieldcam
-from fieldcam.dataset.backlog import analyze_backlog
 from fieldcam.errors import (
     CorruptDatabaseError,
     ExitCode,
@@ -43,6 +42,7 @@ from fieldcam.storage.store.recovery import recover, run_startup_check, verify_f
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import DataKind, ScanState
+from fieldcam.workflows.reprocessing.backlog import analyze_backlog
 
 
 @pytest.fixture(scope="module")

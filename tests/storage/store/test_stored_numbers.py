@@ -17,8 +17,8 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from fieldcam.commands.fruitlets import enter_size
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.history import load_history
-from fieldcam.dataset.reprocess import activate_results, list_candidates
 from fieldcam.types import Answer
+from fieldcam.workflows.reprocessing.reanalysis import activate_results, list_candidates
 
 pytestmark = pytest.mark.integration
 

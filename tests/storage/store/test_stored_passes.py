@@ -11,13 +11,13 @@ import pytest
 from support.phone_loops import DIAMETERS_MM, LOOP, analyze, film
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.dataset.backlog import list_backlog
 from fieldcam.errors import InvalidResultError
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import group_by_analysis
 from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.passes import PassResult
 from fieldcam.types.serialization import dump_json, parse_result
+from fieldcam.workflows.reprocessing.backlog import list_backlog
 
 OLD = Path(__file__).parents[2] / "samples/passes/0.6.0.jsonl.gz"
 OLD_SIZES_MM = [8.19, 8.26, 8.39, 11.19]

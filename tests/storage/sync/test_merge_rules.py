@@ -42,11 +42,11 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import load_clusters
 from fieldcam.dataset.teamwork import resolve_conflict
 from fieldcam.errors import InputError
-from fieldcam.session.setup import WalkSetup
 from fieldcam.storage.journal.events import Added, KingChosen, Outlined
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting
 from fieldcam.types.blocks import PlannedStop
+from fieldcam.workflows.walk.setup import WalkSetup
 
 EXAMPLES = int(os.environ.get("MERGE_EXAMPLES", "10"))
 MISSED = made_view("", ring((9, 8, 7.5, 8.5, 6.5, 7.7))).result.fruitlets[4:]

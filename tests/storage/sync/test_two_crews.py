@@ -23,7 +23,6 @@ from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
-from fieldcam.dataset.reprocess import activate_results, list_candidates, reprocess_captures
 from fieldcam.errors import ExitCode
 from fieldcam.storage.journal.events import (
     BlockCreated,
@@ -35,6 +34,11 @@ from fieldcam.storage.journal.events import (
 )
 from fieldcam.storage.sync import remotes
 from fieldcam.types import Answer, PlannedRoute, PlannedStop, Setting
+from fieldcam.workflows.reprocessing.reanalysis import (
+    activate_results,
+    list_candidates,
+    reprocess_captures,
+)
 
 pytestmark = pytest.mark.integration
 

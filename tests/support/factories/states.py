@@ -11,7 +11,6 @@ import numpy as np
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.commands.subject import CommandSubject, run_if_current
-from fieldcam.session.messages import Previewed
 from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
@@ -33,6 +32,7 @@ from fieldcam.types import (
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
+from fieldcam.workflows.walk.messages import Previewed
 from support.factories.cues import seen, tag
 from support.factories.results import encoded
 from support.requests import RESTART, SHOOT, Command, Request, ask, do

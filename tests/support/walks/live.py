@@ -16,8 +16,6 @@ from fieldcam.commands.errors import DateChange
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import VisitReader, VisitState
 from fieldcam.errors import CameraUnpluggedError
-from fieldcam.session.messages import Changed, Message, Saved
-from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.journal import season
 from fieldcam.types import (
     AnalysisResult,
@@ -38,6 +36,8 @@ from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus
 from fieldcam.worker.submission import VerdictReady
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Changed, Message, Saved
 from support.factories.cues import make_preview, seen
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
 from support.requests import SHOOT, Request

@@ -6,7 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from fieldcam._version import __version__
-from fieldcam.dataset.reprocess import AnalysisConfig
 from fieldcam.errors import AnalysisError, FieldcamError
 from fieldcam.storage.journal.events import Analyzed
 from fieldcam.storage.store.captures import read_result
@@ -17,6 +16,7 @@ from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.vision.calibration.history import get_next_calibration_path
 from fieldcam.vision.model_registry import find_models
 from fieldcam.worker.batch import Pool
+from fieldcam.workflows.reprocessing.reanalysis import AnalysisConfig
 from support.recorded_pairs import write_calibration
 from support.walks.grown import DAYS, grown_field
 

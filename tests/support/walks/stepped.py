@@ -9,10 +9,10 @@ from fieldcam.camera.autocapture.machine import MAX_MISSED_PREVIEWS
 from fieldcam.commands.navigation import PhotoRequest
 from fieldcam.commands.state import WalkState
 from fieldcam.errors import CameraUnpluggedError, FlashError
-from fieldcam.session import messages
-from fieldcam.session.shutter import Shutter
 from fieldcam.types import Preview, Reason, ReasonCode, SavedCapture, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.shutter import Shutter
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import make_preview
 from support.factories.results import encoded
@@ -90,8 +90,8 @@ class SteppedWalk:
             return self.shutter
 
         with (
-            patch("fieldcam.session.walk.Shutter", create),
-            patch("fieldcam.session.walk.SimpleQueue", _Inbox),
+            patch("fieldcam.workflows.walk.live_walk.Shutter", create),
+            patch("fieldcam.workflows.walk.live_walk.SimpleQueue", _Inbox),
         ):
             self.harness.start()
         self.harness.live._thread.join()  # noqa: SLF001

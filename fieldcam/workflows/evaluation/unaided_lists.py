@@ -1,0 +1,155 @@
+"""Each scan as the camera alone would list it, beside the caliper sizes of the same day."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import date
+
+from fieldcam.errors import CorruptResultError
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.lists import build_inputs
+from fieldcam.storage.journal.season import Cluster, Scan
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.types import BlockRecord, Presence, Sighting
+from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.workflows.evaluation.calipers import get_sightings, match_entered_sizes
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class TrialScan:
+    """One cluster on one day, by both methods."""
+
+    tag_id: int
+    day: date
+    camera: FruitletList
+    """The list without any correction."""
+    calipers: Mapping[str, Sighting]
+    """By the fruitlet's name in the table."""
+    known_rows: Mapping[str, int | None] = field(default_factory=dict)
+    """The row of each caliper size that was entered in the app, or None if the camera lacks it."""
+    is_complete: bool = True
+    """Whether the calipers covered the whole cluster. If not, only sizes and rates are compared."""
+    corrections: int = 0
+    """The number of the operator's corrections that were left out."""
+    views: Sequence[View] = ()
+
+    @property
+    def is_measured(self) -> bool:
+        """Whether the camera's list would be used in a forecast."""
+        return self.camera.outcome is ScanOutcome.MEASURED
+
+    @property
+    def camera_mm(self) -> dict[int, float]:
+        """The camera's sizes by row number. An unknown scan has none."""
+        rows = self.camera.fruitlets if self.is_measured else ()
+        return {row.number: row.diameter_mm for row in rows if row.diameter_mm}
+
+    @property
+    def calipers_mm(self) -> dict[str, float]:
+        """The caliper sizes by name."""
+        return {name: seen.diameter_mm for name, seen in self.calipers.items() if seen.diameter_mm}
+
+    @property
+    def camera_count(self) -> int:
+        """The rows with or without a size. A failed scan has none."""
+        return 0 if self.is_failure else self.camera.present
+
+    @property
+    def caliper_count(self) -> int:
+        """The fruitlets on the tree. One marked "not measured" is never held against the camera."""
+        certain = sum(seen.is_present for seen in self.calipers.values())
+        possible = sum(seen.presence is not Presence.FALLEN for seen in self.calipers.values())
+        return min(max(self.camera_count, certain), possible)
+
+    @property
+    def is_failure(self) -> bool:
+        """Whether the scan is unknown. An empty scan of a bare cluster is right, however."""
+        return not (self.is_measured or self.is_bare)
+
+    @property
+    def is_bare(self) -> bool:
+        """Whether neither method found any fruit."""
+        return self.camera.is_empty and not any(seen.is_present for seen in self.calipers.values())
+
+
+def load_trial_scans(
+    season: StoredSeason, calipers: BlockRecord, tag_id: int, days: Iterable[date]
+) -> list[TrialScan]:
+    """Track a cluster again without corrections, over those of some days on which it was scanned.
+
+    A retaken pass stays discarded, and a scan that still awaits its analysis is left out.
+    """
+    scans = {}
+    views = {}
+    for day in sorted(days):
+        # A skip, a caliper sheet or a count of 0 would hide what the camera had found.
+        scan = Scan(tag_id, day, season.get_scan(tag_id, day).captures)
+        if scan.captures and not scan.is_analyzing:
+            scans[day] = scan
+            for capture in scan.views:
+                with suppress(CorruptResultError):  # The command warns of these.
+                    views[capture.id] = season.load_view(capture, is_unaided=True)
+    begun = {scan.day: scan for scan in build_inputs(Cluster(tag_id, scans), views)}
+    # A warning that awaits a person is no failure of the camera.
+    inputs = [replace(begun.get(day, ScanInput(day, ())), is_ready=True) for day in scans]
+    lists = list_visits(track_fruitlets(inputs))
+
+    trial_scans = []
+    for unaided in inputs:
+        day = unaided.day
+        scan = season.get_scan(tag_id, day)
+        sightings = get_sightings(calipers, tag_id, day)
+        names = match_entered_sizes(scan.caliper_sheet, sightings)
+        known_rows = _find_rows(names, season.load_list(tag_id, day), lists[day]) if names else {}
+        trial_scans.append(
+            TrialScan(
+                tag_id,
+                day,
+                lists[day],
+                sightings,
+                known_rows,
+                corrections=_count_corrections(scan),
+                views=unaided.views,
+            )
+        )
+    return trial_scans
+
+
+def _find_rows(
+    names: Mapping[int, str | None], corrected: FruitletList, unaided: FruitletList
+) -> dict[str, int | None]:
+    """Return by name the unaided row that has the detections of each named row of the app."""
+    if not corrected.used:  # The sheet was not made beside these photos.
+        return {}
+    rows: dict[str, int | None] = {}
+    numbers = unaided.numbers
+    for row in corrected.fruitlets:
+        if (name := names.get(row.number)) is not None:
+            shared = [numbers[ref] for ref in row.refs if ref in numbers]
+            number = max(shared, key=shared.count, default=None)
+            rows[name] = None if number in rows.values() else number
+    return rows
+
+
+def _count_corrections(scan: Scan) -> int:
+    """Count the commands that changed a scan's list. A caliper sheet is not a correction."""
+    all_facts = scan.facts, *(capture.facts for capture in scan.active)
+    statements = [statement for facts in all_facts for statement in facts.statements]
+    commands = {statement.entry.id: statement.entry.events[0] for statement in statements}
+    count = 0
+    for event in commands.values():
+        match event:
+            case events.Included() | events.Struck() | events.Outlined() | events.Added():
+                count += 1
+            case events.TargetChosen() | events.ClusterConfirmed() | events.ListConfirmed():
+                count += 1
+            case events.Counted(fruitlets=0):
+                count += 1
+            case events.Numbered(is_confirmed=True):
+                count += 1
+            case events.Missing() | events.Calipered():
+                count += not scan.is_calipered
+    return count

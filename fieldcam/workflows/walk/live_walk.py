@@ -1,0 +1,565 @@
+"""The live walk, which any screen or test can drive, and its assembly from a camera and a worker.
+
+The camera thread takes previews and saves captures (`Shutter`), and the walk's thread handles
+everything else, so neither a slow exposure nor a slow analysis delays a decision. The walk tells
+its `CaptureMachine` what has happened, and carries out the orders. Commands return immediately.
+Their outcomes go to one listener, which is called from the walk's threads and must only forward
+them.
+"""
+
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+from queue import SimpleQueue
+from typing import Concatenate, ParamSpec
+
+from fieldcam._util import system
+from fieldcam._util.cores import count_walk_threads
+from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam.camera.autocapture.machine import (
+    CaptureMachine,
+    MoveTo,
+    Order,
+    PassEnded,
+    PassStarted,
+    PhotoRole,
+    TakePhoto,
+    TakePreview,
+)
+from fieldcam.camera.gps import Source
+from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
+from fieldcam.capturing.calibration import CameraCalibration
+from fieldcam.commands import CommandOutcome
+from fieldcam.commands.errors import (
+    CommandRefusedError,
+    ConfirmationRequiredError,
+    DateChange,
+    DateChangedError,
+)
+from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.navigation import check_photo_is_due, follow_aim, move_to_subject, plan_shot
+from fieldcam.commands.scans import end_pass
+from fieldcam.commands.visit import OpenVisit, VisitReader
+from fieldcam.errors import FieldcamError
+from fieldcam.storage.store.store import Store
+from fieldcam.types import EntryId, Preview, WalkRoute, cluster_name
+from fieldcam.types.aiming import PreviewResult, RingSource
+from fieldcam.types.results import PointPx, SpanPx
+from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
+from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
+from fieldcam.worker.submission import start_analysis
+from fieldcam.worker.supervisor import DEFAULT_LIMITS
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.background import (
+    BackgroundSync,
+    BackgroundTables,
+    BackgroundVerifier,
+    GpsTracker,
+)
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.previews import FRAME_S, PreviewFeed
+from fieldcam.workflows.walk.results import AnalysisQueue, AnalysisWorker
+from fieldcam.workflows.walk.setup import WalkSetup
+from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
+
+_Params = ParamSpec("_Params")
+MAX_WAITING_VIEWS = 2
+"""With more views awaiting analysis, the preview drops every other frame."""
+
+
+def _same_day() -> None:
+    """Report no date change, for visits whose date does not follow the clock."""
+
+
+@dataclass(frozen=True, slots=True)
+class _AnalyzedPreview:
+    """A preview frame with its detected tags and motion, or None twice without a frame."""
+
+    preview: Preview | None
+    seen: PreviewResult | None
+
+
+_Task = Callable[[], None] | _AnalyzedPreview | threading.Event
+"""Work for the walk's thread. An event is set when the thread gets to it."""
+
+
+class LiveWalk:
+    """A running capture session, which connects the camera, the store and the analysis worker."""
+
+    def __init__(
+        self,
+        store: Store,
+        visit: EntryId,
+        open_camera: Callable[[], StereoCamera],
+        start_analysis: Callable[[Callable[[AnalysisStatus], None]], AnalysisWorker],
+        listener: messages.Listener,
+        deadline_s: float = CAPTURE_TIMEOUT_S,
+        calibration: CameraCalibration | None = None,
+        another_day: Callable[[], DateChange | None] = _same_day,
+        find_gps: Callable[[], Source | None] = lambda: None,
+        previews: PreviewAnalyzer | None = None,
+        frame_s: float = FRAME_S,
+    ) -> None:
+        """Start the walk's threads.
+
+        Args:
+            store: The open data folder.
+            visit: The ID of the visit to walk.
+            open_camera: Opens the camera. It is called again after a loss.
+            start_analysis: Starts the analysis worker, given a callback for its status changes.
+            listener: Receives the walk's messages, from any of its threads.
+            deadline_s: The time limit for receiving a stereo pair.
+            calibration: The calibration to store with each capture, or None if the worker already
+                knows the camera.
+            another_day: Is called before each capture, and returns any change of the date.
+            find_gps: Is polled until it finds a GPS receiver.
+            previews: The analyzer of the live preview, or None to start a default one.
+            frame_s: The shortest time between two preview frames.
+        """
+        self._store = store
+        self._notify = listener
+        self._check_date = another_day
+        self._visit = OpenVisit(store, visit)
+        self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
+        """The tasks for the walk's thread. None stops that thread."""
+        self._machine = CaptureMachine(WalkRoute())  # Loading the route may take a while.
+        self._role = PhotoRole.SINGLE
+        """The role of the latest photo."""
+        self._first_view: EntryId = ""
+        """The first capture of the latest pass."""
+        self._is_stale = False
+        """Whether a task has run since the state was last published."""
+        self._camera_error = ""
+        """Why the camera was last lost, or an empty string if it never was."""
+        self._camera_notes: tuple[str, ...] = ()
+        self._frame_s: float | None = None
+        """The time of the last live frame, on the camera's clock."""
+        self._fired_s: float | None = None
+        """What that time was when the latest photo was ordered."""
+        self._view_times_s: dict[EntryId, float] = {}
+        """The same for each photo since the latest pass began."""
+        self._season_in_tables: object = None
+        """The season for which the tables were last updated."""
+
+        # The analysis, which starts with the captures that are still pending.
+        refresh = self.refresh
+        self._analysis = start_analysis(lambda status: refresh())
+        self._calibration = calibration
+        self._results = AnalysisQueue(
+            self._visit,
+            self._analysis,
+            self._inbox.put,
+            listener,
+            self._is_pass_active,
+            calibration,
+        )
+        self._inbox.put(partial(self._results.submit_pending, again=False))
+
+        # The services that run alongside the walk.
+        self._previews = PreviewFeed(listener, frame_s)
+        self._verifier = BackgroundVerifier(store.folder.path, listener)
+        self._tables = BackgroundTables(store, listener)
+        self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
+        self._gps = GpsTracker(find_gps, refresh, listener)
+
+        # The camera thread, which reports through the inbox.
+        callbacks = ShutterCallbacks(
+            camera=lambda message: self._inbox.put(partial(self._handle_camera_message, message)),
+            outcome=lambda message: self._inbox.put(partial(self._handle_outcome, message)),
+            preview=lambda *answer: self._inbox.put(_AnalyzedPreview(*answer)),
+            pressed=self.shoot,
+        )
+        previews = self._preview_analyzer = previews or PreviewProcess(WorkerConfig(None))
+        position = self._gps.get_position
+        self._shutter = Shutter(
+            store, visit, open_camera, previews, callbacks, deadline_s, calibration, position
+        )
+
+        self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
+        self._thread.start()
+
+    def do(
+        self,
+        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
+        *args: _Params.args,
+        **kwargs: _Params.kwargs,
+    ) -> None:
+        """Queue one of the commands in `commands/`, with its arguments."""
+        self._submit(partial(self._run_command, lambda: command(self._visit, *args, **kwargs)))
+
+    def shoot(self) -> None:
+        """Take one photo, as the camera's shutter button does."""
+        self._submit(self._press)
+
+    def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
+        """Start or stop the live preview, with which the walk follows the camera from tag to tag.
+
+        Args:
+            is_on: Whether to take preview frames.
+            is_automatic: Whether to take photos automatically once the aim is good. If false, the
+                walk only guides the aim, and the operator presses the shutter.
+        """
+        self._submit(partial(self._machine.set_live, is_on, is_automatic))
+        if not is_on:
+            self._submit(self._previews.wake)
+
+    def measure_at(
+        self, capture: EntryId, at_px: PointPx | SpanPx, pick: Pick | None = None
+    ) -> None:
+        """Measure a fruit in a photo by hand, as in `Walk.measure_at`."""
+        self._submit(partial(self._results.measure_at, capture, at_px, pick))
+
+    def restart_analysis(self) -> None:
+        """Restart a stopped worker and analyze the pending captures."""
+
+        def restart() -> str:
+            self._analysis.restart()
+            self._results.submit_pending(again=True)
+            return "The analysis was restarted."
+
+        self._submit(restart)
+
+    def start_sync(self, target: str = "") -> None:
+        """Push the data in the background to the remote `target`, or to all known ones if empty."""
+        self._submit(partial(self._sync.start, target))
+
+    def refresh(self) -> None:
+        """Publish the state again, for example because another process wrote to the store."""
+        self._inbox.put(lambda: None)  # The walk's thread publishes after any task.
+
+    def _submit(self, task: Callable[[], str | None]) -> None:
+        """Queue an operator's request, which returns a status message or None."""
+        self._inbox.put(partial(self._run_request, task))
+
+    @property
+    def is_responsive(self) -> bool:
+        """Whether both threads are alive and the worker responds or is shown as stopped."""
+        return self._thread.is_alive() and self._shutter.is_alive and self._analysis.is_responsive
+
+    def close(self) -> None:
+        """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
+        self._verifier.close()
+        self._sync.close()
+        # A press must reach the camera thread before that thread is stopped.
+        caught_up = threading.Event()
+        if self._machine.passing is not None:  # Its end must be recorded.
+            self._inbox.put(partial(self._machine.set_live, False))
+        self._inbox.put(caught_up)
+        if self._thread.is_alive():
+            caught_up.wait(CLOSE_TIMEOUT_S)
+        self._shutter.close()
+        self._analysis.close()
+        self._inbox.put(None)
+        self._thread.join()
+        self._tables.close()
+        self._gps.close()
+
+    def _run_request(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
+        """Run an operator's request and report its outcome, refusal or need for confirmation.
+
+        `task` returns a status message, or None or "" if it has none. If it needs confirmation, the
+        listener gets a callback that runs it again with `confirmed` set.
+        """
+        # Commands read these conditions from the visit. A photo of another cluster blocks none.
+        photo = self._machine.in_flight
+        visit = self._visit
+        is_of_other_cluster = photo is not None and photo.tag_id != visit.now.tag_id
+        visit.is_exposing = self._machine.camera is CameraState.EXPOSING and not is_of_other_cluster
+        visit.is_confirmed = confirmed
+        visit.date_change = self._check_date()
+        try:
+            status = task()
+        except ConfirmationRequiredError as warning:
+            run_confirmed = partial(
+                self._inbox.put, partial(self._run_request, task, confirmed=True)
+            )
+            self._notify(messages.ConfirmationRequested(warning.message, run_confirmed))
+        except CommandRefusedError as refusal:
+            self._notify(messages.Refused(refusal.message, refusal.alternative))
+        except DateChangedError as question:
+            self._notify(messages.DateConfirmationRequested(question.day))
+        else:
+            if status:
+                self._notify(messages.Done(status))
+
+    def _run_command(self, command: Callable[[], str | CommandOutcome]) -> str:
+        """Run a command in one transaction, and return its status message.
+
+        Tell the capture machine which scan the command finished, reopened or discarded, and submit
+        the captures that it wants analyzed again. If it moved the operator, cancel a waiting press,
+        which was meant for the cluster that they left.
+        """
+        before = self._visit.now.location
+        outcome = self._store.transact(command)
+        outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
+        now = self._visit.now
+        if outcome.finished is not None:
+            self._machine.close_scan(outcome.finished)
+        if outcome.reopened is not None:
+            self._machine.reopen_scan(outcome.reopened)
+        if outcome.retaken is not None:
+            self._machine.repeat_pass(outcome.retaken)
+        self._results.reanalyze(now.season.captures[key] for key in outcome.to_reanalyze)
+        if now.location != before and self._machine.cancel_press():
+            return (
+                f"{outcome.message} The queued photo of {cluster_name(before.tag_id)} was canceled."
+            )
+        return outcome.message
+
+    def _press(self) -> None:
+        """Handle a shutter press, by requesting one photo of the aimed or the current cluster.
+
+        Raises:
+            CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
+                operator may have moved on before a second one is taken.
+            DateChangedError: If the date has changed during the visit.
+            ConfirmationRequiredError: If no photo is due.
+        """
+        machine = self._machine
+        if machine.is_busy:
+            raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
+        if machine.camera is CameraState.LOST:
+            raise CommandRefusedError(f"No photo was taken. {self._camera_error}")
+        if self._visit.date_change is not None:
+            raise DateChangedError(self._visit.date_change)
+        self._update_machine()
+        if not self._visit.is_confirmed:
+            subject = machine.subject
+            is_for_next = machine.is_pressed_for_next
+            self._store.transact(move_to_subject, self._visit, subject, is_for_next)
+            # Aiming at the current cluster shows that the press is meant, even if it is finished.
+            is_aimed_at_current = subject is not None and subject == self._visit.now.tag_id
+            if not is_aimed_at_current:
+                check_photo_is_due(self._visit.now)
+            self._update_machine()
+        machine.press()
+
+    def _run(self) -> None:
+        """Run queued tasks in the walk's thread, publishing the state when the queue is empty.
+
+        A failed task is reported and the loop continues. An unexpected error while publishing ends
+        the walk.
+        """
+        try:
+            while (task := self._inbox.get()) is not None:
+                if isinstance(task, threading.Event):
+                    task.set()  # This tells the sender that all earlier tasks have run.
+                elif isinstance(task, _AnalyzedPreview):
+                    # Publishing also updates the capture machine, which acts on the preview.
+                    if self._is_stale:
+                        self._call_reporting_storage_error(self._publish)
+                    self._call_reporting_any_error(partial(self._handle_preview, task))
+                else:
+                    self._is_stale = True
+                    self._call_reporting_any_error(task)
+                for order in self._machine.pop_orders():
+                    self._call_reporting_any_error(partial(self._execute_order, order))
+                if self._is_stale and self._inbox.empty():
+                    self._call_reporting_storage_error(self._publish)
+        except Exception as error:
+            self._notify(messages.WalkCrashed(as_fieldcam_error(error)))
+
+    def _handle_preview(self, answer: _AnalyzedPreview) -> None:
+        """Pass a preview to the machine, and show its frame if the machine returns a cue."""
+        preview = answer.preview
+        if preview is None:
+            self._machine.on_preview(None)
+            return
+        self._frame_s = preview.time_s
+        was_at_cluster = self._machine.is_at_cluster
+        cue = self._machine.on_preview(answer.seen, preview.time_s, preview.flash_ready)
+        self._is_stale |= self._machine.is_at_cluster != was_at_cluster
+        if cue is not None:
+            is_behind = len(self._results.in_progress) > MAX_WAITING_VIEWS
+            self._previews.show(messages.Previewed(preview.left, cue), is_behind)
+
+    def _execute_order(self, order: Order) -> None:
+        """Execute one order of the capture machine. All but a preview change the walk's state."""
+        if isinstance(order, TakePreview):
+            interval_s = self._previews.choose_interval_s(self._machine.is_waiting_for_list)
+            self._shutter.request_preview(interval_s)
+            return
+        self._is_stale = True
+        match order:
+            case TakePhoto():
+                self._fire(order)
+            case MoveTo(tag_id):
+                self._store.transact(follow_aim, self._visit, tag_id)
+            case PassStarted():
+                self._notify(order)
+            case PassEnded():
+                self._notify(order)
+                self._store.transact(end_pass, self._visit, self._first_view, order.is_complete)
+                system.release_memory()
+
+    def _fire(self, photo: TakePhoto) -> None:
+        """Ask the camera thread for a photo, or else tell the machine that the photo failed.
+
+        The machine needs an outcome for each order, even if the date has changed or an error
+        occurs.
+        """
+        is_fired = False
+        try:
+            # Only automatic photos are `is_followed`. `_press` checked the date for the others.
+            if photo.is_followed and (day := self._check_date()) is not None:
+                self._notify(messages.DateConfirmationRequested(day))
+                return
+            self._role = self._machine.role
+            shot = plan_shot(self._visit.now, self._role)
+            if shot.tag_id != photo.tag_id:  # The move to its cluster has failed.
+                return
+            self._shutter.fire(replace(shot, is_followed=photo.is_followed))
+            is_fired = True
+            self._fired_s = self._frame_s if self._machine.is_live else None
+            if shot.tag_id is not None and shot.view == 1:
+                self._tables.prepare(self._visit.now.season, shot.tag_id)
+        finally:
+            if not is_fired:
+                self._machine.on_photo_finished(is_saved=False)
+
+    def _is_pass_active(self, tag_id: int | None) -> bool:
+        """Return whether a pass around this tag's cluster is under way."""
+        return tag_id is not None and tag_id == self._machine.passing
+
+    def _update_machine(self) -> None:
+        """Give the capture machine the current route, cluster, fruitlet list and pending tags."""
+        now = self._visit.now
+        self._machine.on_walk_changed(
+            now.route, now.tag_id, now.load_list(now.tag_id), self._list_awaited_tags()
+        )
+
+    def _list_awaited_tags(self) -> frozenset[int]:
+        """Return the tags whose complete passes or deliberate photos are still being analyzed."""
+        now = self._visit.now
+        scans = (now.season.get_scan(tag_id, now.day) for tag_id in self._results.tags)
+        return frozenset(scan.tag_id for scan in scans if scan.is_analyzing)
+
+    def _call_reporting_any_error(self, task: Callable[[], None]) -> None:
+        """Run a task, reporting any error instead of raising it."""
+        try:
+            self._call_reporting_storage_error(task)
+        except Exception as error:
+            self._notify(messages.TaskFailed(as_fieldcam_error(error)))
+
+    def _call_reporting_storage_error(self, task: Callable[[], None]) -> None:
+        """Run a task, reporting a FieldcamError as a storage failure instead of raising it."""
+        try:
+            task()
+        except FieldcamError as error:
+            self._notify(messages.StorageFailed(error))
+
+    def _publish(self) -> None:
+        """Send the current walk state, with camera and analysis status, to the listener.
+
+        Also resubmit captures whose result is unreadable and, between scans, update the SQL tables.
+        """
+        state = self._visit.build_state()
+        self._is_stale = False
+        self._results.repair(state.unreadable)
+        if state.shown is not None and state.shown.id in self._results.in_progress:
+            state = replace(state, shown=replace(state.shown, reanalyzing=True))
+        machine = self._machine
+        fruitlet_list = state.fruitlets
+        machine.on_walk_changed(state.route, state.tag_id, fruitlet_list, self._list_awaited_tags())
+        published = replace(
+            state,
+            fruitlets=machine.advice.apply(fruitlet_list),
+            is_at_tree=machine.is_at_cluster,
+            camera=machine.camera,
+            camera_error=self._camera_error,
+            camera_notes=self._camera_notes,
+            analysis=self._analysis.status,
+            sync=self._sync.state,
+            uncalibrated=self._uncalibrated,
+            gps=self._gps.poll_status(),
+        )
+        self._notify(messages.Changed(published))
+        # After a loop, the operator waits for the list, and the analysis needs the cores.
+        is_circling = machine.passing is not None or published.fruitlets.next_step.is_move
+        source = RingSource.from_list(fruitlet_list, self._view_times_s) if is_circling else None
+        self._preview_analyzer.follow(source)
+        is_scanning = machine.passing is not None or self._results.tags
+        if state.season is not self._season_in_tables and not is_scanning:
+            self._season_in_tables = state.season
+            self._tables.update(state.season.block.id)
+
+    @property
+    def _uncalibrated(self) -> str:
+        """Why captures cannot be analyzed for lack of a calibration, or "" if they can."""
+        return "" if self._calibration is None else self._calibration.problem
+
+    def _report_sync(self, message: messages.SyncEnded) -> None:
+        """Queue a sync message so that it is reported after the message that the sync started."""
+        self._inbox.put(partial(self._notify, message))
+
+    def _handle_outcome(self, message: messages.ShutterMessage) -> None:
+        """Tell the machine and the listener if a photo was saved, and queue it for analysis."""
+        photo = self._machine.in_flight
+        assert photo is not None  # The camera thread answers each shot once.
+        if isinstance(message, messages.Saved) and self._role is PhotoRole.STARTS_PASS:
+            self._first_view = message.capture.key
+            self._view_times_s.clear()
+        if isinstance(message, messages.Saved) and self._fired_s is not None:
+            self._view_times_s[message.capture.key] = self._fired_s
+        self._machine.on_photo_finished(isinstance(message, messages.Saved))
+        self._handle_camera_message(message)
+        if isinstance(message, messages.Saved):
+            self._results.submit_view(message.capture.key, photo.tag_id)
+
+    def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
+        """Update the camera's state for a message from the camera thread, and pass that on."""
+        if isinstance(message, messages.CameraFailed) and message.lost:
+            self._machine.on_camera_changed(is_ready=False)
+            self._camera_error = str(message.error)
+        elif isinstance(message, messages.CameraReady):
+            self._machine.on_camera_changed(is_ready=True)
+            # The state has a field of its own for the calibration problem.
+            self._camera_notes = tuple(n for n in message.notes if n != self._uncalibrated)
+        if not (isinstance(message, messages.CameraFailed) and message.is_repeated):
+            self._notify(message)
+
+
+@dataclass(frozen=True, slots=True)
+class WalkConfig:
+    """The camera and worker configuration for a walk."""
+
+    open_camera: Callable[[], StereoCamera]
+    """Opens the camera or raises CameraUnpluggedError. It is called again after a loss."""
+    config: WorkerConfig
+    limits: WorkerLimits = DEFAULT_LIMITS
+    deadline_s: float = CAPTURE_TIMEOUT_S
+    """The time limit for receiving a pair."""
+    calibration: CameraCalibration | None = None
+    """The calibration stored with each capture, or None if `config` describes the camera."""
+    find_gps: Callable[[], Source | None] = lambda: None
+    """Finds a GPS receiver, which may be plugged in later."""
+    frame_s: float = FRAME_S
+    """The shortest time between previews, which is 0 for a recording that keeps its own pace."""
+
+    def start_walk(
+        self, store: Store, visit: EntryId, listener: Listener, setup: WalkSetup | None = None
+    ) -> LiveWalk:
+        """Start a walk of a visit, with the block's tag size, that reports to `listener`.
+
+        With `setup`, the walk checks before each capture whether the date has changed.
+        """
+        size_mm = VisitReader(store, visit).now.season.tag_size_mm  # Previews need it too.
+        worker_config = replace(
+            self.config,
+            settings=replace(self.config.settings, tag_size_mm=size_mm),
+            threads=count_walk_threads(),
+        )
+        return LiveWalk(
+            store,
+            visit,
+            self.open_camera,
+            lambda changed: start_analysis(worker_config, store.folder.path, changed, self.limits),
+            listener,
+            self.deadline_s,
+            self.calibration,
+            another_day=_same_day if setup is None else setup.check_date,
+            find_gps=self.find_gps,
+            previews=PreviewProcess(worker_config),
+            frame_s=self.frame_s,
+        )

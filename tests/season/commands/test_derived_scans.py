@@ -1,0 +1,286 @@
+"""Properties that hold because a scan's list is derived from its passes, and is never finished."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from datetime import date
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+from seasons.checks import Row, read_lists
+from support.exchange import send_all
+from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
+from support.factories.results import encoded
+from support.outcomes import read_counted
+from support.requests import apply, do, on, one_more
+from support.scans import TAG_ID, add_views, finish
+from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_store
+
+from fieldcam.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.commands.counts import enter_count
+from fieldcam.commands.fruitlets import enter_size
+from fieldcam.commands.navigation import go_to, skip_cluster
+from fieldcam.commands.scans import finish_scan, store_shown_numbers
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.captures import get_exposure, save_images
+from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict
+from fieldcam.workflows.evaluation.comparison import compare_block
+from fieldcam.workflows.evaluation.documents import comparison_document
+
+pytestmark = pytest.mark.integration
+DAY = 4
+BLURRED = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
+DRIFTED = Verdict(Status.CONFIRM, (Reason(ReasonCode.CALIBRATION_DRIFT, ""),))
+SCENES: dict[str, Sequence[Sphere]] = {
+    "all": later(ring()),
+    "one hidden": later(ring(without=2)),
+    "other": zigzag(),
+    "nothing": [],
+}
+ANGLES_DEG = {"loop": (-30, 0, 30), "glance": (10,), "photo": (-15,)}
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """A key of `SCENES`, and how it is photographed, which is a key of `ANGLES_DEG`."""
+
+    scene: str
+    gesture: str = "loop"
+    is_blurred: bool = False
+    has_warning: bool = False
+    """Whether it is imported, with a verdict that a person must accept."""
+
+
+ATTEMPTS = st.builds(Attempt, st.sampled_from(list(SCENES)), st.sampled_from(list(ANGLES_DEG)))
+HISTORIES = st.lists(ATTEMPTS, max_size=3)
+FEW_EXAMPLES = settings(max_examples=max(settings().max_examples // 3, 1))
+
+
+def store_attempt(walk: StoredWalk, attempt: Attempt, day: int = DAY) -> tuple[EntryId, ...]:
+    visit = walk.visit(day)
+    count = len(walk.season.captures) + len(walk.season.withdrawn)
+    pass_id = None if attempt.gesture == "photo" else count + 1
+    keys = []
+    for index, angle_deg in enumerate(ANGLES_DEG[attempt.gesture], count):
+        pose = Pose(orbit_deg=angle_deg + index / 2)
+        result = made_view("", SCENES[attempt.scene], pose, has_depth_map=False).result
+        assert result.tag is not None
+        result = replace(result, tag=replace(result.tag, id=TAG_ID))
+        if attempt.is_blurred:
+            result = replace(result, verdict=BLURRED)
+        elif attempt.has_warning:
+            result = replace(result, verdict=DRIFTED)
+        raw = raw_pair(1000 * (angle_deg + 90) + index)
+        taken = events.Captured(
+            visit,
+            *save_images(walk.store.objects, raw),
+            get_exposure(raw),
+            tag_expected=TAG_ID,
+            pass_id=pass_id,
+            is_followed=pass_id is not None,
+            source="clip.mov" if attempt.has_warning else None,
+        )
+        saved = walk.store.add_capture(taken)
+        walk.store.save_result(saved.key, encoded(result), 1.0)
+        keys.append(saved.key)
+    if pass_id is not None:
+        walk.store.append(events.PassRecorded(walk.block, tuple(keys), attempt.gesture == "loop"))
+    return tuple(keys)
+
+
+@contextmanager
+def revisit(history: Sequence[Attempt]) -> Iterator[StoredWalk]:
+    """Yield a block whose cluster was measured once, and has these attempts on its second visit."""
+    with TemporaryDirectory() as folder, small_store(Path(folder)) as store:
+        walk = StoredWalk(store)
+        finish(add_views(walk, 0, ring()))
+        walk.visit(DAY)
+        for attempt in history:
+            store_attempt(walk, attempt)
+        yield walk
+
+
+def walk_on(walk: StoredWalk) -> None:
+    visit = OpenVisit(walk.store, walk.visit(DAY))
+    for tag_id in TAG_ID, 12:
+        apply(visit, do(go_to, tag_id))
+    store_shown_numbers(visit, TAG_ID, visit.now.day)
+
+
+def read(walk: StoredWalk) -> dict[date, tuple[str, list[Row]]]:
+    return read_lists(walk.season, TAG_ID)
+
+
+@FEW_EXAMPLES
+@given(HISTORIES)
+def test_walking_on_a_restart_and_an_unrelated_sync_change_nothing(history: list[Attempt]) -> None:
+    with revisit(history) as walk, TemporaryDirectory() as folder:
+        before = read(walk)
+        walk_on(walk)
+        assert read(walk) == before
+        with small_store(Path(folder)) as other:
+            send_all(walk.store, other)
+            other_walk = StoredWalk(other, range(500, 600))
+            other_walk.accept(other_walk.visit(DAY), 12)
+            send_all(other, walk.store)
+        forget_caches()
+        assert read(walk) == before
+
+
+def test_walking_on_does_not_renumber_an_earlier_unknown_scan(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        walk = StoredWalk(store)
+        store_attempt(walk, Attempt("other", "glance"), day=0)
+        store_attempt(walk, Attempt("all"))
+        before = read(walk)
+        walk_on(walk)
+        assert read(walk) == before
+    numbers = [[row[0] for row in rows] for _, rows in before.values()]
+    assert numbers == [[7, 8, 9, 10], [1, 2, 3, 4, 5, 6]]
+
+
+@FEW_EXAMPLES
+@given(HISTORIES, ATTEMPTS, st.integers(0, 3))
+@example([Attempt("other"), Attempt("all")], Attempt("other"), 1)
+def test_withdrawn_pass_leaves_no_trace(history: list[Attempt], added: Attempt, at: int) -> None:
+    """The pass comes before the attempt with the index `at`."""
+    with revisit(history[:at]) as walk:
+        keys = store_attempt(walk, added)
+        walk_on(walk)
+        for attempt in history[at:]:
+            store_attempt(walk, attempt)
+        walk.store.append(events.PassExcluded(walk.block, keys, events.Exclusion.WITHDRAWN))
+        after = read(walk)
+    with revisit(history[:at]) as walk:
+        # The same views must follow, and their angles depend on the number of captures.
+        walk.discard(*store_attempt(walk, replace(added, scene="nothing", is_blurred=True)))
+        for attempt in history[at:]:
+            store_attempt(walk, attempt)
+        assert after == read(walk)
+
+
+@FEW_EXAMPLES
+@given(HISTORIES, ATTEMPTS)
+@example([Attempt("other")], Attempt("all", "photo"))
+def test_unusable_photos_change_nothing(history: list[Attempt], added: Attempt) -> None:
+    with revisit(history) as walk:
+        before = read(walk)
+        store_attempt(walk, replace(added, is_blurred=True))
+        walk_on(walk)
+        assert read(walk) == before
+
+
+def test_later_pass_adds_only_fitting_views_to_a_measured_scan() -> None:
+    with revisit([Attempt("one hidden")]) as walk:
+        day = max(walk.season.visits)
+        used = walk.season.load_list(TAG_ID, day).used
+        store_attempt(walk, Attempt("other"))
+        assert walk.season.load_lists(TAG_ID).by_day[day].used == used
+        used += store_attempt(walk, Attempt("all"))
+        listed = walk.season.load_lists(TAG_ID).by_day[day]
+        assert (listed.used, listed.present) == (used, 6)
+
+
+def test_imported_pass_with_a_warning_joins_a_measured_scan_only_once_it_is_kept() -> None:
+    with revisit([Attempt("one hidden")]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        before = read(walk)
+        store_attempt(walk, Attempt("all", has_warning=True))
+        assert read(walk) == before
+        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)))
+        assert visit.now.load_list(TAG_ID).present == 6
+
+
+@pytest.mark.parametrize("history", [[], [Attempt("nothing")]])
+@pytest.mark.parametrize("gesture", ["glance", "loop"])
+def test_sizes_by_hand_outlast_a_view_of_other_fruit(history: list[Attempt], gesture: str) -> None:
+    with revisit(history) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        apply(visit, do(go_to, TAG_ID))
+        for row in visit.now.load_list(TAG_ID).fruitlets:
+            size_mm = (row.last_mm or 0) + 1
+            apply(visit, on(row.number, enter_size, row.number, size_mm), confirmed=True)
+        before = read_counted(visit)
+        store_attempt(walk, Attempt("other", gesture))
+        assert read_counted(visit) == before != {}
+
+
+@pytest.mark.parametrize("added", [Attempt("all", "photo", True), Attempt("all", "glance")])
+def test_corrected_count_of_zero_restores_the_loop_despite_a_useless_photo(added: Attempt) -> None:
+    with revisit([Attempt("all")]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        before = read_counted(visit)
+        apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), confirmed=True)
+        store_attempt(walk, added)
+        apply(visit, do(enter_count, TAG_ID, visit.now.day, 6), confirmed=True)
+        assert read_counted(visit).keys() == before.keys() != set()
+
+
+def test_unusable_photo_lifts_a_skip_only_once_it_is_kept() -> None:
+    with revisit([]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        apply(visit, do(go_to, TAG_ID))
+        apply(visit, do(skip_cluster))
+        store_attempt(walk, Attempt("all", "photo", is_blurred=True))
+        assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.SKIPPED
+        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), confirmed=True)
+        assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.MEASURED
+
+
+def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path: Path) -> None:
+    with small_store(tmp_path / "one") as store, small_store(tmp_path / "two") as other:
+        walk = StoredWalk(store)
+        visit = OpenVisit(store, walk.visit(DAY))
+        send_all(store, other)
+        store_attempt(walk, Attempt("one hidden"))
+        apply(visit, do(go_to, TAG_ID))
+        apply(visit, one_more(SCENES["all"][2].diameter_mm))
+        store_attempt(StoredWalk(other, range(500, 600)), Attempt("all", "glance"))
+        send_all(other, store)
+        listed = visit.now.load_list(TAG_ID)
+    has_duplicate = any(row.may_be for row in listed.fruitlets)
+    assert (listed.present, listed.needs_check) == (6 + has_duplicate, has_duplicate)
+
+
+@pytest.mark.parametrize(
+    "attempt",
+    [
+        Attempt("all"),
+        Attempt("all", "photo"),
+        Attempt("nothing"),
+        Attempt("all", "glance"),
+        Attempt("all", "photo", is_blurred=True),
+    ],
+)
+def test_trial_does_not_depend_on_whether_the_calipers_came_first(
+    tmp_path: Path, attempt: Attempt
+) -> None:
+    def use_calipers(walk: StoredWalk) -> None:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        for size_mm in sorted((sphere.diameter_mm or 0 for sphere in SCENES["all"]), reverse=True):
+            apply(visit, do(go_to, TAG_ID))
+            apply(visit, do(enter_caliper, size_mm), confirmed=True)
+        apply(visit, do(go_to, TAG_ID))
+        apply(visit, do(finish_calipers), confirmed=True)
+
+    def use_camera(walk: StoredWalk) -> None:
+        store_attempt(walk, attempt)
+        if attempt.gesture == "glance" or attempt.is_blurred:
+            visit = OpenVisit(walk.store, walk.visit(DAY))
+            apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), confirmed=True)
+        walk_on(walk)
+
+    figures = []
+    for first, second in (use_camera, use_calipers), (use_calipers, use_camera):
+        with small_store(tmp_path / first.__name__) as store:
+            walk = StoredWalk(store)
+            first(walk)
+            second(walk)
+            document = comparison_document(compare_block(walk.season))
+        figures.append((document["counts"], document["sizes"]))
+    assert figures[0] == figures[1]
+    assert document["sizes"]["pairs"] == len(SCENES[attempt.scene])

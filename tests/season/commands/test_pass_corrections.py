@@ -1,0 +1,211 @@
+"""Retake, Undo, Tag and Target apply to a whole pass."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import later, ring
+from support.outcomes import read_counted, read_list
+from support.requests import (
+    SHOOT,
+    START_PREVIEW,
+    STOP_PREVIEW,
+    apply,
+    do,
+    keep_hidden,
+    on,
+    one_more,
+)
+from support.scans import TAG_ID, add_views, finish
+from support.walks.live import open_walk_harness
+from support.walks.stepped import SteppedWalk
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS
+from fieldcam.commands.captures import correct_tag, retake, start_again
+from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.commands.fruitlets import enter_size
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import IMPORT_OPERATOR
+from fieldcam.storage.journal.season import Scan
+from fieldcam.types import Presence, ScanState
+from fieldcam.workflows.walk import messages
+
+
+@pytest.fixture
+def walk(tmp_path: Path) -> Iterator[SteppedWalk]:
+    """A walk that has finished one pass of the first tag."""
+    with open_walk_harness(tmp_path) as harness:
+        started = SteppedWalk(harness)
+        started.plug(True)
+        started.send(START_PREVIEW)
+        started.scan(TAG_ID)
+        started.analyze_all()
+        yield started
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        yield StoredWalk(store)
+
+
+def get_scan(walk: SteppedWalk, tag_id: int = TAG_ID) -> Scan:
+    return walk.state.season.get_scan(tag_id, walk.state.day)
+
+
+def get_state(walk: SteppedWalk, tag_id: int = TAG_ID) -> ScanState:
+    return walk.state.season.load_state(tag_id, walk.state.day)
+
+
+def look_once_more(walk: SteppedWalk) -> None:
+    walk.send(SHOOT)
+    walk.expose()
+    walk.analyze_all()
+
+
+def swing_again(walk: SteppedWalk) -> None:
+    walk.play(walk.hand.hold(2), walk.hand.swing(-80, 2), walk.hand.hold(1))
+
+
+@pytest.mark.integration
+def test_retake_discards_the_pass_with_its_looks_and_takes_another(walk: SteppedWalk) -> None:
+    look_once_more(walk)
+    walk.send(do(retake))
+    done = [each for each in walk.events if isinstance(each, messages.Done)]
+    assert "6 views" in done[-1].message
+    assert (get_state(walk), walk.state.fruitlets.fruitlets) == (ScanState.TODO, ())
+    swing_again(walk)
+    walk.analyze_all(hidden=2)
+    assert [each.taken.view for each in get_scan(walk).views] == [1, 2, 3, 4, 5]
+    assert [each.number for each in walk.state.fruitlets.fruitlets] == [1, 2, 3, 4, 5]
+
+
+@pytest.mark.integration
+def test_retake_is_undone_in_one_step_and_repeating_it_adds_none(walk: SteppedWalk) -> None:
+    before = walk.state.fruitlets
+    for command in (retake, retake, undo_last):
+        walk.send(do(command))
+    assert (get_state(walk), walk.state.fruitlets) == (ScanState.MEASURED, before)
+
+
+@pytest.mark.integration
+def test_undo_removes_one_look(walk: SteppedWalk) -> None:
+    look_once_more(walk)
+    walk.send(do(undo_last))
+    assert len(get_scan(walk).views) == ARC_VIEWS
+
+
+@pytest.mark.integration
+def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> None:
+    walk.send(STOP_PREVIEW)
+    walk.send(one_more())
+    walk.send(SHOOT)
+    walk.expose()
+    walk.analyze_all()
+    assert len(get_scan(walk).views) == ARC_VIEWS + 1
+    walk.send(do(retake))
+    assert len(get_scan(walk).views) == ARC_VIEWS
+
+
+@pytest.mark.integration
+def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
+    before = read_list(walk.state.fruitlets)
+    walk.send(do(correct_tag, 12))
+    assert len(walk.harness.analysis.asked) == ARC_VIEWS
+    assert (get_state(walk), len(get_scan(walk, 12).views)) == (ScanState.TODO, ARC_VIEWS)
+    assert read_list(walk.state.fruitlets) == before
+    walk.send(do(undo_last))
+    assert (len(get_scan(walk).views), get_state(walk, 12)) == (ARC_VIEWS, ScanState.TODO)
+
+
+@pytest.mark.integration
+def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
+    finish(add_views(made, 0, ring()))
+    visit = add_views(made, 4, later(ring(without=2)))
+    apply(visit, on(4, keep_hidden))
+    apply(visit, one_more(7.0))
+    before = read_counted(visit)
+    with pytest.raises(ConfirmationRequiredError):
+        apply(visit, do(start_again))
+    apply(visit, do(start_again), confirmed=True)
+    assert read_counted(visit) == {}
+    assert list(read_list(visit.now.load_list(TAG_ID)).values()) == [(Presence.NOT_SEEN, None)] * 6
+    apply(visit, do(undo_last))
+    assert read_counted(visit) == before != {}
+
+
+def test_confirmation_goes_with_the_views_that_it_was_about(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0)
+    made.store.append(events.ClusterConfirmed(visit.id, TAG_ID))
+    assert visit.now.season.get_scan(TAG_ID, visit.now.day).is_identified
+    apply(visit, do(retake))
+    add_views(made, 0, ring(), 20)
+    assert not visit.now.season.get_scan(TAG_ID, visit.now.day).is_identified
+
+
+def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0)
+    made.store.append(events.Skipped(visit.id, 12))
+    with pytest.raises(CommandRefusedError):
+        apply(visit, do(correct_tag, 12))
+    assert len(visit.now.season.get_scan(TAG_ID, visit.now.day).views) == 1
+
+
+@pytest.mark.integration
+def test_size_by_hand_outlasts_a_retake_and_finds_its_fruit_again(walk: SteppedWalk) -> None:
+    walk.send(on(1, enter_size, 1, 9.3))
+    before = read_list(walk.state.fruitlets)
+    walk.send(do(retake))
+    assert read_list(walk.state.fruitlets) == {1: (Presence.SIZED, 9.3)}
+    swing_again(walk)
+    walk.analyze_all()
+    after = read_list(walk.state.fruitlets)
+    assert (after.keys(), after[1]) == (before.keys(), before[1])
+
+
+@pytest.mark.integration
+def test_size_by_hand_does_not_stay_with_the_wrong_tag(walk: SteppedWalk) -> None:
+    walk.send(on(1, enter_size, 1, 9.3))
+    walk.send(do(correct_tag, 12))
+    assert walk.state.season.load_list(TAG_ID, walk.state.day).fruitlets == ()
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_undo_does_not_take_an_import_apart(made: StoredWalk, is_finished: bool) -> None:
+    made.store.operator = IMPORT_OPERATOR
+    visit = add_views(made, 0, ring())
+    if is_finished:
+        finish(visit)
+    made.store.operator = "Ann"
+    with pytest.raises(CommandRefusedError):
+        apply(visit, do(undo_last))
+
+
+@pytest.mark.integration
+def test_views_that_were_rejected_for_their_tag_are_analyzed_again(walk: SteppedWalk) -> None:
+    walk.scan(12)
+    walk.analyze_all(is_blurred=True)
+    asked = len(walk.harness.analysis.asked)
+    walk.send(do(correct_tag, 21))
+    assert len(walk.harness.analysis.asked) == asked + ARC_VIEWS
+
+
+@pytest.mark.integration
+def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: SteppedWalk) -> None:
+    walk.scan(12)
+    walk.analyze_all()
+    own = get_scan(walk, 12).views
+    walk.send(do(go_to, TAG_ID))
+    visit = OpenVisit(walk.harness.store, walk.harness.visit)
+    apply(visit, do(correct_tag, 12), confirmed=True)
+    walk.send(do(retake))
+    assert get_scan(walk, 12).views == own
+
+
+def test_undo_of_one_view_leaves_a_complete_pass_measured(walk: SteppedWalk) -> None:
+    walk.send(do(undo_last))
+    assert (get_state(walk), len(walk.state.fruitlets.used)) == (ScanState.MEASURED, ARC_VIEWS - 1)
