@@ -64,8 +64,8 @@ from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.forecast import Progress
     from fieldcam.report.summary import ForecastSummary
+    from fieldcam.season.queries.forecast import Progress
     from fieldcam.storage.spreadsheets.calipers import CaliperTable
     from fieldcam.storage.store.store import StoreReader
     from fieldcam.vision.pipeline import Pipeline
@@ -980,7 +980,7 @@ class Block:
         in use, keep the rows that have a `state`.
         docs/reference/file-formats.md describes the columns.
         """
-        from fieldcam.dataset.export import FRUITLET_COLUMNS, iter_fruitlet_rows
+        from fieldcam.season.queries.export import FRUITLET_COLUMNS, iter_fruitlet_rows
 
         rows = iter_fruitlet_rows(self._folder.store.load_season(self._id))
         return [_to_plain({name: row.get(name) for name in FRUITLET_COLUMNS}) for row in rows]
@@ -1016,7 +1016,7 @@ class Block:
         Raises:
             InputError: If an argument is invalid, or no fruitlet has a size on both visits.
         """
-        from fieldcam.dataset.forecast import forecast_block
+        from fieldcam.season.queries.forecast import forecast_block
 
         if not (progress is None or callable(progress)):
             raise InputError(f"progress must be a function or None, not {progress!r}.")

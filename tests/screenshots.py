@@ -23,12 +23,12 @@ from support.terminals import Terminal
 from support.tutorial import TUTORIAL, regenerate_tutorial
 from support.viewfinder import PORTRAIT, open_chromium
 
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import VisitReader
-from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.demo.app import TURN_S
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import VisitReader
+from fieldcam.season.queries.images import load_rectified_pair
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import ScanState
 from fieldcam.vision.model_registry import find_models

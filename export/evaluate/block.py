@@ -17,10 +17,10 @@ from export.evaluate.paper.text import format_evaluation
 from fieldcam._util.atomic import check_target, write_target
 from fieldcam._util.command_line import Json, Roles, Switch
 from fieldcam._util.text import sanitize
-from fieldcam.dataset.forecast import check_records, load_clusters
 from fieldcam.growth.assumptions import Question
 from fieldcam.report.growth_text import unread_lines
 from fieldcam.report.growth_warnings import format_warnings
+from fieldcam.season.queries.forecast import check_records, load_clusters
 from fieldcam.storage.store.folder import find_data_path, resolve_data_path
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only

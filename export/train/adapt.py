@@ -23,9 +23,9 @@ from export.train.segmentation_trainer import Schedule, cache_crops, train_detec
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.text import format_count
-from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
-from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError, StorageError
+from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
+from fieldcam.season.queries.images import load_rectified_pair
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only

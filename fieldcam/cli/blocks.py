@@ -27,7 +27,7 @@ app = create_group("block", "List, rename, merge and split blocks.")
 
 def format_likely_duplicates(catalog: Catalog) -> Iterator[str]:
     """Yield a question about each pair of similar blocks, with the command that merges them."""
-    from fieldcam.dataset.teamwork import find_likely_duplicates
+    from fieldcam.season.commands.teamwork import find_likely_duplicates
 
     for one, other in find_likely_duplicates(catalog):
         yield f'Are "{one.label}" and "{other.label}" the same block? If so, run:'
@@ -37,7 +37,7 @@ def format_likely_duplicates(catalog: Catalog) -> Iterator[str]:
 @app.command(name="list")
 def list_blocks(*, as_json: Json = False, data: DataFolder = None) -> None:
     """List the blocks and likely duplicates."""
-    from fieldcam.dataset.teamwork import find_likely_duplicates
+    from fieldcam.season.commands.teamwork import find_likely_duplicates
 
     with open_data(data) as store:
         catalog = store.load_catalog()
@@ -71,7 +71,7 @@ def rename(block: str, name: Name, /, *, data: DataFolder = None) -> None:
         block: Its name, as listed.
         name: The new name.
     """
-    from fieldcam.dataset.teamwork import rename_block
+    from fieldcam.season.commands.teamwork import rename_block
 
     with _open(data) as store:
         chosen = store.choose_season(block).block
@@ -87,7 +87,7 @@ def merge(block: str, into: str, /, *, data: DataFolder = None) -> None:
         block: The duplicate.
         into: The block whose name and details are kept.
     """
-    from fieldcam.dataset.teamwork import merge_blocks
+    from fieldcam.season.commands.teamwork import merge_blocks
 
     with _open(data) as store:
         source = store.choose_season(block).block
@@ -103,7 +103,7 @@ def split(block: str, /, *, data: DataFolder = None) -> None:
     Args:
         block: Its name, as listed.
     """
-    from fieldcam.dataset.teamwork import split_block
+    from fieldcam.season.commands.teamwork import split_block
 
     with _open(data) as store:
         parts = split_block(store, store.choose_season(block).block)
@@ -114,7 +114,7 @@ def split(block: str, /, *, data: DataFolder = None) -> None:
 @app.command
 def undo(*, data: DataFolder = None) -> None:
     """Undo the latest rename, merge or split."""
-    from fieldcam.dataset.teamwork import undo_block_change
+    from fieldcam.season.commands.teamwork import undo_block_change
 
     with _open(data) as store:
         emit(f"Undid {undo_block_change(store)}.")

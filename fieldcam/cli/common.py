@@ -56,8 +56,8 @@ def open_data(data: Path | None) -> StoreReader:
 
 def warn_about_gaps(season: StoredSeason) -> None:
     """Say on stderr what a block's data lacks, in the words of its forecast."""
-    from fieldcam.dataset.forecast import check_records, load_clusters
     from fieldcam.report.growth_warnings import format_warnings
+    from fieldcam.season.queries.forecast import check_records, load_clusters
 
     clusters = load_clusters(season, progress=lambda tags, n: show_progress(tags, n, "cluster"))
     for line in format_warnings(check_records(season, clusters)):

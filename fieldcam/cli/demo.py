@@ -88,9 +88,9 @@ def _prepare_folder(given: Path | None, suffix: str = "") -> Path:
 
 def _run_headless(data: Path | None, as_json: bool) -> None:
     """Walk both visits without the app, and print the sizes and the recommendation."""
-    from fieldcam.dataset.forecast import forecast_block
     from fieldcam.demo.block import count_sample_clusters, create_block
     from fieldcam.demo.headless import walk_block
+    from fieldcam.season.queries.forecast import forecast_block
     from fieldcam.storage.store.tables import open_with_tables
 
     models = load_verified_models(data)

@@ -54,7 +54,7 @@ def export_csv(
         captures: Also write a CSV table of all photos.
     """
     from fieldcam._util.atomic import check_new_targets, write_target
-    from fieldcam.dataset import export
+    from fieldcam.season.queries import export
     from fieldcam.storage.formats.output import format_csv_table
 
     targets = [out, annotations, captures]
@@ -85,8 +85,8 @@ def export_wide(out: Path, /, *, block: OneBlock = None, data: DataFolder = None
         out: The CSV file to write.
     """
     from fieldcam._util.atomic import check_new_target, write_target
-    from fieldcam.dataset.forecast import build_record, load_clusters
     from fieldcam.report.wide_table import format_wide_table
+    from fieldcam.season.queries.forecast import build_record, load_clusters
 
     check_new_target(out, ".csv", CSV_REASON)
     season = _load_measured_season(block, data)
@@ -108,8 +108,8 @@ def export_geojson(out: Path, /, *, block: OneBlock = None, data: DataFolder = N
     import json
 
     from fieldcam._util.atomic import check_new_target, write_target
-    from fieldcam.dataset.forecast import forecast_block
     from fieldcam.report.documents.growth import task_map
+    from fieldcam.season.queries.forecast import forecast_block
 
     check_new_target(out, ".geojson", GEOJSON_REASON)
     found = forecast_block(_load_measured_season(block, data))
@@ -169,7 +169,7 @@ def _write_folder(out: Path, block: str | None, data: Path | None, files_of: Fil
     `files_of` converts the captures to the files of the export format.
     """
     from fieldcam._util.atomic import atomic_folder, check_new_folder
-    from fieldcam.dataset.export import list_accepted_captures
+    from fieldcam.season.queries.export import list_accepted_captures
 
     check_new_folder(out)
     skipped: list[str] = []
@@ -199,8 +199,8 @@ def _iter_captures(
     captures: Sequence[tuple[StoredSeason, Capture]], skipped: list[str]
 ) -> Iterator[tuple[ReviewedCapture, ImageU8]]:
     """Yield captures with their rectified left images, adding any errors to `skipped`."""
-    from fieldcam.dataset.export import load_reviewed_capture
-    from fieldcam.dataset.images import load_rectified_pair
+    from fieldcam.season.queries.export import load_reviewed_capture
+    from fieldcam.season.queries.images import load_rectified_pair
 
     for season, capture in show_progress(captures, len(captures), "photo"):
         try:

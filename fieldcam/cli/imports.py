@@ -140,7 +140,7 @@ def import_captures(
 
 def _ask_for_tag_size(request: ImportRequest, block: str) -> ImportRequest:
     """Return a request with the tags' size, if a phone needs it, and with any doubt answered."""
-    from fieldcam.commands.blocks import (
+    from fieldcam.season.commands.blocks import (
         check_tag_size_change,
         find_measured_tag_size_mm,
         load_block,
@@ -338,8 +338,8 @@ def import_planned_route(
         replace_trees: Remove trees that are not on the route even if they have a bloom count or
             girth.
     """
-    from fieldcam.commands.blocks import check_season, import_route
-    from fieldcam.commands.errors import SetupConfirmationError
+    from fieldcam.season.commands.blocks import check_season, import_route
+    from fieldcam.season.commands.errors import SetupConfirmationError
     from fieldcam.storage.journal.events import BlockCreated
     from fieldcam.storage.spreadsheets.routes import read_route
     from fieldcam.storage.store.folder import resolve_data_path

@@ -150,7 +150,7 @@ def resolve(record: Annotated[str, Parameter(name="ID")], /, *, data: DataFolder
     Args:
         record: The ID that `office status` shows for it.
     """
-    from fieldcam.dataset.teamwork import resolve_conflict
+    from fieldcam.season.commands.teamwork import resolve_conflict
     from fieldcam.storage.store.tables import open_with_tables
 
     with open_with_tables(resolve_office_database(data).parent) as store:

@@ -40,8 +40,8 @@ def print_tags(
         block: The block that will use these tags, to check that its others are as large.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.commands.blocks import check_tag_size_change, load_block
     from fieldcam.report.printables import Paper, SheetLayout, encode_pdf, make_tag_sheets
+    from fieldcam.season.commands.blocks import check_tag_size_change, load_block
     from fieldcam.storage.store.folder import resolve_data_path
 
     check_target(out, ".pdf", "the tags are written as PDF")

@@ -17,8 +17,8 @@ from textual.screen import Screen
 from fieldcam.camera.autocapture.machine import PassEnded
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
-from fieldcam.commands.state import WalkState
 from fieldcam.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
+from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables

@@ -12,10 +12,10 @@ from itertools import count
 from pathlib import Path
 
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.capturing.calibration import store_fixed_calibration
-from fieldcam.commands.blocks import import_route
 from fieldcam.demo.truth import load_truth
 from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
+from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.queries.calibration import store_fixed_calibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting

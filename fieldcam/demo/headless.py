@@ -12,11 +12,11 @@ from shutil import rmtree
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit, VisitState
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.demo.truth import TrueFruitlet, load_truth
 from fieldcam.errors import AnalysisError, InputError
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit, VisitState
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence

@@ -14,10 +14,10 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
-from fieldcam.commands.state import WalkState
-from fieldcam.dataset.forecast import write_block_report
 from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.queries.forecast import write_block_report
 from fieldcam.storage.store.folder import remember_camera
 from fieldcam.tui.appearance import Appearance, Switch
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp

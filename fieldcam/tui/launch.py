@@ -9,7 +9,6 @@ from fieldcam.camera.discovery import CameraFinder
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import camera_log
-from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import (
     CameraUnpluggedError,
     CorruptDatabaseError,
@@ -17,6 +16,7 @@ from fieldcam.errors import (
     MissingRowsError,
     StorageError,
 )
+from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.store.folder import remember_camera
 from fieldcam.storage.store.recovery import check_images, recover, run_startup_check
 from fieldcam.storage.store.store import Store

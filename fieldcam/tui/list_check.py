@@ -10,11 +10,11 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
 
-from fieldcam.commands import CommandOutcome, checks
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.best_views import VisitComparison
-from fieldcam.dataset.checks import ListPhotos
+from fieldcam.season.commands import CommandOutcome, checks
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.state import DisplayedCapture
+from fieldcam.season.queries.best_views import VisitComparison
+from fieldcam.season.queries.checks import ListPhotos
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text import check as text
 from fieldcam.tui.text.walk import Band

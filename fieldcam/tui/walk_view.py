@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from functools import cached_property
 
-from fieldcam.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import Band, build_band
 from fieldcam.tui.widgets.sketch import (

@@ -8,13 +8,13 @@ from time import perf_counter
 from typing import Protocol
 
 from fieldcam._util.text import escape_surrogates
-from fieldcam.capturing.calibration import CameraCalibration
 from fieldcam.errors import (
     AnalysisError,
     CalibrationError,
     FieldcamError,
     WorkerStoppedError,
 )
+from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason

@@ -21,7 +21,7 @@ from support.walks.stored import raw_pair, small_store
 from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
-from fieldcam.commands.scans import to_pixel
+from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import Store, now
 from fieldcam.types import EntryId

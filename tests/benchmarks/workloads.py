@@ -18,9 +18,9 @@ from PIL import Image
 from textual.events import Key
 
 import fieldcam
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.demo.app import DemoApp, DemoRun, run_demo
 from fieldcam.demo.block import CALIBRATION
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.tui.screens.base import FullScreen

@@ -17,8 +17,8 @@ from support.factories.results import CAMERA, disc_mask, encoded
 from support.walks.photographed import TARGET, WINDOW, Photographed, corrected_field
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.errors import ExitCode
+from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.storage.formats.ply import VERTEX
 from fieldcam.storage.journal.events import BlockCreated, Kept
 

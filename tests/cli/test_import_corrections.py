@@ -21,12 +21,12 @@ from support.requests import on as with_number
 from support.screens import LARGE, AppDriver, drive
 
 from fieldcam.cli import main
-from fieldcam.commands.fruitlets import enter_size
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import locate_detection
-from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
+from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import locate_detection
+from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.fold import fold

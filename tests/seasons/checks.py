@@ -24,11 +24,11 @@ from statistics import fmean
 import pytest
 from support.walks.stored import select
 
-from fieldcam.commands.visit import VisitReader
-from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.report import GrowthReport
+from fieldcam.season.commands.visit import VisitReader
+from fieldcam.season.queries.forecast import build_record, forecast_block, load_clusters
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import update_tables

@@ -20,11 +20,19 @@ from support.sync import Laptop
 from support.walks.live import WalkHarness
 from support.walks.stored import StoredWalk, forget_caches, small_store
 
-from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, scans, undo
-from fieldcam.commands.caliper_sheet import load_caliper_sheet
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.errors import StorageFullError
+from fieldcam.season.commands import (
+    calipers,
+    captures,
+    counts,
+    fruitlets,
+    navigation,
+    scan_progress,
+    undo,
+)
+from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tui.list_check import Control
@@ -519,7 +527,7 @@ class WalkingCrew(Crew):
         self._aim(self.look(tag_id))
         self.walk.play(self.walk.hand.swing(20, 0.5), self.walk.hand.stay())
         self.walk.deliver_results()
-        self._give_at(tag_id, scans.finish_scan)
+        self._give_at(tag_id, scan_progress.finish_scan)
         self.expect_good_loop(tag_id)
         self.answer_or_postpone(tag_id)
 

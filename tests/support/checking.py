@@ -4,8 +4,8 @@ from collections.abc import Callable
 from datetime import date
 from typing import Any, cast
 
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.checks import load_list_photos
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.checks import load_list_photos
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tui.list_check import CheckView, Control, ListCheck
 from fieldcam.types import DetectionRef

@@ -4,9 +4,17 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 
-from fieldcam.commands import calipers, captures, checks, counts, fruitlets, navigation, scans
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import (
+    calipers,
+    captures,
+    checks,
+    counts,
+    fruitlets,
+    navigation,
+    scan_progress,
+)
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Flag, Presence, ScanState
 from fieldcam.types.scans import FruitletList, ListedFruitlet
@@ -117,7 +125,7 @@ def finish(case: Case) -> Checked:
     def check(message: str) -> bool:
         return case.state.is_known == ("is finished" in message or "is bare" in message)
 
-    return do(scans.finish_scan), check
+    return do(scan_progress.finish_scan), check
 
 
 def confirm(case: Case) -> Checked:

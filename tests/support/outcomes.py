@@ -2,8 +2,8 @@
 
 from datetime import date
 
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import build_record, load_clusters
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import EntryId, Presence

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from datetime import date
 from typing import Any
 
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.checks import ShownList, add_hidden, confirm_list
-from fieldcam.commands.fruitlets import Pick, add_by_hand, record_statement
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.checks import ShownList, add_hidden, confirm_list
+from fieldcam.season.commands.fruitlets import Pick, add_by_hand, record_statement
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Missing
 from fieldcam.types import Answer
 from fieldcam.workflows.walk.interface import Walk

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fieldcam.commands.scans import store_shown_numbers
-from fieldcam.commands.visit import OpenVisit, VisitReader
+from fieldcam.season.commands.scan_progress import store_shown_numbers
+from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from support.factories.clusters import Sphere, made_scan
 from support.factories.results import encoded
 from support.walks.stored import StoredWalk

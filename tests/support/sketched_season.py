@@ -9,10 +9,10 @@ import numpy as np
 
 from export.simulator.capture import FIRST_DAY, get_calibration
 from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
-from fieldcam.commands.blocks import import_route
-from fieldcam.commands.scans import to_pixel
 from fieldcam.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.growth.rates import NOISE
+from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.journal.events import (
     BlockCreated,

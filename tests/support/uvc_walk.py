@@ -7,9 +7,9 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from fieldcam.camera.discovery import CameraFinder
-from fieldcam.capturing.calibration import LatestCalibration
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import finish_scan
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal.events import BlockCreated, TagAssigned
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind

@@ -16,8 +16,8 @@ from random import Random
 from support.requests import SHOOT, Request, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
-from fieldcam.commands.navigation import go_to, skip_cluster
-from fieldcam.commands.scans import finish_scan
+from fieldcam.season.commands.navigation import go_to, skip_cluster
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import (
     ConfirmationRequested,

@@ -22,8 +22,8 @@ from sqlite_utils import Database
 from support.requests import SHOOT, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
-from fieldcam.commands.navigation import skip_cluster
 from fieldcam.errors import StorageError
+from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.storage.store.connection import connect
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId

@@ -7,8 +7,8 @@ import pytest
 from support.factories.states import AIM, ROUTE, live_frame, shown_with, verdict, with_step
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.state import WalkState, WalkSummary
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.state import WalkState, WalkSummary
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept, Skipped
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune

@@ -11,9 +11,9 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import StoredWalk, small_store
 from textual.events import Paste
 
-from fieldcam.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Answer
 
 pytestmark = pytest.mark.integration

@@ -12,8 +12,8 @@ from support.requests import SHOOT, apply
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.screens.check_screen import CheckScreen
 from fieldcam.tui.sound import Tune

@@ -7,8 +7,8 @@ from support.factories.states import verdict
 from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 
-from fieldcam.commands.captures import retake
-from fieldcam.commands.scans import finish_scan
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.keys import CustomKeys, read_keys
 from fieldcam.types import Status

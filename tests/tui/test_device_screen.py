@@ -10,8 +10,8 @@ from support.requests import RESTART, ask
 from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.tui.screens import device_screen
 from fieldcam.tui.text.device import (
     describe_battery,

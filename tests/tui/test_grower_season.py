@@ -16,10 +16,10 @@ from support.growers import Grower, open_app, use
 from support.screens import SMALL, settled, text_of
 
 from fieldcam._util import system
-from fieldcam.commands.errors import SetupConfirmationError
-from fieldcam.dataset.progress import BlockProgress, load_stored_progress
-from fieldcam.dataset.spreadsheets import load_spreadsheets
 from fieldcam.errors import InputError
+from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.season.queries.progress import BlockProgress, load_stored_progress
+from fieldcam.season.queries.spreadsheets import load_spreadsheets
 from fieldcam.storage.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store

@@ -18,11 +18,11 @@ from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_store
 
 from fieldcam._util.paths import get_documents_folder
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.growth.crop import CropPlan
 from fieldcam.report.summary import ForecastSummary, WarningSummary
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import Added, Analyzed, SettingChanged, Sprayed
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
 from fieldcam.tracking.tracks import ScanInput

@@ -8,9 +8,9 @@ from support.requests import do
 from support.screens import SMALL, AppDriver, drive, until
 from textual.binding import Binding
 
-from fieldcam.commands.navigation import skip_cluster
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.undo import undo_last
+from fieldcam.season.commands.navigation import skip_cluster
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.check_screen import CHECK_BINDINGS

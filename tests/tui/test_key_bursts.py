@@ -8,8 +8,8 @@ from support.requests import do
 from support.screens import SMALL, AppDriver, drive
 from textual.events import Key
 
-from fieldcam.commands.captures import write_note
-from fieldcam.commands.navigation import skip_cluster
+from fieldcam.season.commands.captures import write_note
+from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.tui.dialogs.basic import Field, FormDialog
 
 pytestmark = pytest.mark.integration

@@ -12,7 +12,7 @@ from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, revisited, without
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
-from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE
+from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.widgets.basic import KeyFooter, PlainText

@@ -15,16 +15,16 @@ from support.factories.results import encoded, made_fruitlet
 from support.requests import apply, do, on, one_more
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import Outline, ShownList, add_outline, confirm_list, remove
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import Pick, enter_size, match
-from fieldcam.commands.navigation import step
-from fieldcam.commands.scans import finish_scan, store_shown_numbers
-from fieldcam.commands.undo import redo, undo_in_cluster, undo_last
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.checks import list_unchecked
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import Outline, ShownList, add_outline, confirm_list, remove
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.fruitlets import Pick, enter_size, match
+from fieldcam.season.commands.navigation import step
+from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.checks import list_unchecked
 from fieldcam.tui.list_check import Control
 from fieldcam.types import (
     AnalysisResult,

@@ -8,10 +8,10 @@ from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
-from fieldcam.commands.navigation import go_to, step
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.navigation import go_to, step
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.appearance import Appearance, ImageStyle

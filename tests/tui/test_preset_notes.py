@@ -7,8 +7,8 @@ from support.factories.states import AIM
 from support.requests import do
 from support.screens import SMALL, AppDriver, drive
 
-from fieldcam.commands.captures import write_note
-from fieldcam.commands.navigation import skip_cluster
+from fieldcam.season.commands.captures import write_note
+from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.tui.dialogs.presets import MAX_CHARS, Presets, read_presets
 
 USUAL = ("Scab",)

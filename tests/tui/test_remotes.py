@@ -9,8 +9,8 @@ from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 from textual.events import Key
 
-from fieldcam.commands.navigation import go_to_next_tree
-from fieldcam.commands.scans import finish_scan
+from fieldcam.season.commands.navigation import go_to_next_tree
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.walk import WalkQuestion
 from fieldcam.tui.keys import list_key_commands

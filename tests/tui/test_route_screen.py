@@ -10,10 +10,10 @@ from support.requests import apply, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, revisited, without
 
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.tui.screens.route_screen import SYMBOLS
 from fieldcam.types import ScanState, Stop
 

@@ -10,9 +10,9 @@ from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
 
-from fieldcam.dataset.decoder import demosaic_region, load_rectified_region
 from fieldcam.report.canvas import Canvas
 from fieldcam.report.photos import draw_rings, place_labels
+from fieldcam.season.queries.decoder import demosaic_region, load_rectified_region
 from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.tui.appearance import DARK, FILLS, LIGHT, Tone
 from fieldcam.tui.runner import iter_variable_warnings

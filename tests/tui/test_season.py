@@ -8,9 +8,9 @@ import pytest
 from support.sketched_season import BLOCK
 
 from fieldcam.cli import main
-from fieldcam.commands.visit import VisitReader
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.season.commands.visit import VisitReader
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import DataKind, Setting
 from fieldcam.workflows.walk.setup import WalkSetup

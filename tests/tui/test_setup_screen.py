@@ -12,9 +12,9 @@ from support.screens import SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, small_store
 from textual.widgets import Input, OptionList
 
-from fieldcam.commands.captures import write_note
-from fieldcam.commands.errors import DateChange
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.season.commands.captures import write_note
+from fieldcam.season.commands.errors import DateChange
 from fieldcam.storage.journal.events import BlockDescribed
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store

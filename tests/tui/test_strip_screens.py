@@ -12,10 +12,10 @@ from support.factories.states import live_frame, with_step
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.commands.state import WalkState
-from fieldcam.dataset.best_views import VisitComparison, load_comparison, rank_view
-from fieldcam.dataset.decoder import load_rectified_region
-from fieldcam.dataset.strips import load_tiles
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.queries.best_views import VisitComparison, load_comparison, rank_view
+from fieldcam.season.queries.decoder import load_rectified_region
+from fieldcam.season.queries.strips import load_tiles
 from fieldcam.storage.journal.events import Calipered, CalipersFinished, Missing
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.terminal import LINK
@@ -190,7 +190,7 @@ def test_no_close_up_is_read_on_the_ui_thread(
         await driven.send(done)
         await driven.press("o", "v")
 
-    monkeypatch.setattr("fieldcam.dataset.strips.load_rectified_region", load)
+    monkeypatch.setattr("fieldcam.season.queries.strips.load_rectified_region", load)
     drive(LARGE, script, PIXELS)
     assert threads and threading.current_thread() not in threads
 

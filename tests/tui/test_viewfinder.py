@@ -16,16 +16,16 @@ from support.screens import SMALL, AppDriver, drive, until
 from support.viewfinder import pair_client, wait_until
 from support.walks.revisited import TAG, TURNED, revisited
 
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import confirm_list, remove
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.navigation import skip_cluster
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.commands.undo import redo, undo_in_cluster
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import confirm_list, remove
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.navigation import skip_cluster
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
+from fieldcam.season.commands.undo import redo, undo_in_cluster
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.viewfinder.control import Viewfinder

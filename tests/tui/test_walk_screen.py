@@ -17,14 +17,14 @@ from support.walks.stored import START
 from textual.widgets import Input
 
 from fieldcam.camera.autocapture.machine import PassEnded
-from fieldcam.commands.captures import correct_tag, retake, write_note
-from fieldcam.commands.checks import remove
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.commands.scans import finish_scan, store_final_numbers
-from fieldcam.commands.undo import redo, undo_last
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
+from fieldcam.season.commands.captures import correct_tag, retake, write_note
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.navigation import go_to_next_tree, skip_cluster, step
+from fieldcam.season.commands.scan_progress import finish_scan, store_final_numbers
+from fieldcam.season.commands.undo import redo, undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import join_shutter_keys
 from fieldcam.tui.screens.walk_screen import WalkScreen

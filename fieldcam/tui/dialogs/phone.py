@@ -9,8 +9,12 @@ from pathlib import Path
 
 from textual.app import App
 
-from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, load_block
 from fieldcam.errors import InputError
+from fieldcam.season.commands.blocks import (
+    check_tag_size_change,
+    find_measured_tag_size_mm,
+    load_block,
+)
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FolderDialog

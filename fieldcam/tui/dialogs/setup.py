@@ -8,8 +8,8 @@ from functools import partial
 from textual.app import App
 
 from fieldcam._version import EARLIEST_DAY
-from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.errors import FieldcamError, InputError
+from fieldcam.season.commands.errors import SetupConfirmationError
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog

@@ -17,10 +17,10 @@ from textual.widgets import Input
 from fieldcam._util.atomic import check_new_target, write_target
 from fieldcam._util.paths import get_documents_folder
 from fieldcam._util.text import format_count
-from fieldcam.dataset.progress import BlockProgress
-from fieldcam.dataset.spreadsheets import Spreadsheet, is_provisional, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.report.growth_text import reading_lines, unread_lines
+from fieldcam.season.queries.progress import BlockProgress
+from fieldcam.season.queries.spreadsheets import Spreadsheet, is_provisional, read_spreadsheet
 from fieldcam.storage.spreadsheets.blank_sheet import build_blank_workbook
 from fieldcam.storage.spreadsheets.ledger import IGNORE, LATERAL
 from fieldcam.storage.spreadsheets.summary import TableSummary

@@ -6,10 +6,10 @@ from functools import partial
 
 from textual.app import App
 
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.errors import DateChange
-from fieldcam.commands.state import Stage, WalkState
 from fieldcam.errors import StorageError
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog

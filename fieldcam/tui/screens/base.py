@@ -12,12 +12,12 @@ from textual.screen import Screen
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam.commands import CommandOutcome, navigation
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.subject import CommandSubject, run_if_current
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import FieldcamError
+from fieldcam.season.commands import CommandOutcome, navigation
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.subject import CommandSubject, run_if_current
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog

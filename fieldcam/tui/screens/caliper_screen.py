@@ -9,12 +9,12 @@ from textual.containers import Container, Horizontal, Vertical
 from textual.events import Key
 from textual.widgets import Digits
 
-from fieldcam.commands import calipers, navigation
-from fieldcam.commands.caliper_sheet import CaliperRow, CaliperSheet
-from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.history import load_sheet_and_photo
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands import calipers, navigation
+from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.queries.history import load_sheet_and_photo
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog

@@ -11,9 +11,9 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from fieldcam._util.text import format_count
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import redo, undo_in_cluster
-from fieldcam.dataset.checks import ListPhotos, load_next_check
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import redo, undo_in_cluster
+from fieldcam.season.queries.checks import ListPhotos, load_next_check
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.base_app import REPEAT_S
 from fieldcam.tui.keys import MENU_BINDING, find_action_key, make_configurable

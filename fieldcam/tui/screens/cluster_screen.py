@@ -10,14 +10,14 @@ from textual.binding import Binding, BindingType
 from textual.containers import Container, Horizontal
 from textual.widgets import TabbedContent, TabPane, Tabs
 
-from fieldcam.commands import fruitlets
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import redo, undo_in_cluster
-from fieldcam.dataset.history import ClusterHistory, load_history
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands import fruitlets
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import redo, undo_in_cluster
+from fieldcam.season.queries.history import ClusterHistory, load_history
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog

@@ -11,7 +11,7 @@ from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
 from fieldcam._util.system import MEDIA_FOLDERS
-from fieldcam.commands.state import WalkState
+from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.sync.remotes import normalize_address
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.tui.screens.base import Page

@@ -10,12 +10,12 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.worker import get_current_worker
 
-from fieldcam.commands.state import WalkState
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.summary import ForecastSummary
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.basic import ChoiceDialog
 from fieldcam.tui.screens.base import FullScreen, Page

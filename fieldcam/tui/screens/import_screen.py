@@ -17,8 +17,8 @@ from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_time_left
-from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog

@@ -16,13 +16,13 @@ from textual.coordinate import Coordinate
 from textual.widgets import DataTable
 
 from fieldcam._util.text import format_count, format_optional
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import format_unfinished
-from fieldcam.dataset.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import format_unfinished
+from fieldcam.season.queries.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import MENU_BINDING
 from fieldcam.tui.screens.base import Page

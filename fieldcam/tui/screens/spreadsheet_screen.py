@@ -10,15 +10,15 @@ from textual import work
 from textual.binding import Binding, BindingType
 
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam.dataset.spreadsheets import (
+from fieldcam.errors import InputError, StorageError
+from fieldcam.growth.assumptions import Assumptions
+from fieldcam.report.summary import ForecastSummary
+from fieldcam.season.queries.spreadsheets import (
     Spreadsheet,
     forecast_spreadsheet,
     save_spreadsheet,
     write_spreadsheet_report,
 )
-from fieldcam.errors import InputError, StorageError
-from fieldcam.growth.assumptions import Assumptions
-from fieldcam.report.summary import ForecastSummary
 from fieldcam.tui.dialogs.spreadsheets import review_spreadsheet
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.growth_screen import ForecastScreen

@@ -17,9 +17,13 @@ from textual.widgets import OptionList
 
 from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam.dataset.progress import BlockProgress, load_spreadsheet_progress, load_stored_progress
-from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
 from fieldcam.errors import InputError
+from fieldcam.season.queries.progress import (
+    BlockProgress,
+    load_spreadsheet_progress,
+    load_stored_progress,
+)
+from fieldcam.season.queries.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.base_app import Dropped
 from fieldcam.tui.dialogs import phone

@@ -9,11 +9,11 @@ from typing import ClassVar, cast
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
-from fieldcam.commands import captures, navigation, scans
-from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.commands.undo import redo
-from fieldcam.dataset.checks import ListPhotos, load_list_photos
-from fieldcam.dataset.history import load_last_photo
+from fieldcam.season.commands import captures, navigation, scan_progress
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.undo import redo
+from fieldcam.season.queries.checks import ListPhotos, load_list_photos
+from fieldcam.season.queries.history import load_last_photo
 from fieldcam.tui.appearance import Switch, Tone
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
@@ -303,7 +303,7 @@ class WalkScreen(RoutePage, CheckingPage):
         """
 
         def finish() -> None:
-            self.send(scans.finish_scan)
+            self.send(scan_progress.finish_scan)
 
         state = self.state
         listed = state.fruitlets if state else FruitletList()

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from fieldcam.commands.caliper_sheet import CaliperRow
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import format_unfinished
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands.caliper_sheet import CaliperRow
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import Band, build_end_band
 from fieldcam.tui.widgets.basic import Cell

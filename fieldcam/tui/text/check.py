@@ -1,6 +1,6 @@
 """The words of a check: why a list needs one, and what confirming it says."""
 
-from fieldcam.commands.checks import format_numbers
+from fieldcam.season.commands.checks import format_numbers
 from fieldcam.types import EntryId, Presence
 from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from textwrap import shorten
 
 from fieldcam._util.text import format_count
-from fieldcam.commands.state import SyncProgress
+from fieldcam.season.commands.state import SyncProgress
 from fieldcam.types import Exposure, GpsStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.vision.calibration.drift import MIN_CAPTURES, TAG_SIZE_BIAS, TagSizes

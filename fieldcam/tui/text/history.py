@@ -6,9 +6,9 @@ from datetime import timedelta
 from statistics import mean
 
 from fieldcam._util.text import format_count, format_interval
-from fieldcam.dataset.history import ClusterHistory
-from fieldcam.dataset.strips import PRESENCE_LABELS
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.queries.history import ClusterHistory
+from fieldcam.season.queries.strips import PRESENCE_LABELS
 from fieldcam.storage.journal.season import Capture, Correction, Scan
 from fieldcam.types import EntryId, Presence
 from fieldcam.types.scans import FruitletList

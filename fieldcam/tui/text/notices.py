@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
-from fieldcam.commands.errors import Alternative
+from fieldcam.season.commands.errors import Alternative
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import cluster_name

@@ -2,11 +2,11 @@
 
 from datetime import date
 
-from fieldcam.dataset.progress import BlockProgress
 from fieldcam.growth.recommendation import RecommendationCode, plan_next_visit
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.queries.progress import BlockProgress
 
 _NEEDS_ANSWER = (WarningCode.NO_BLOOM_COUNT, WarningCode.NO_TARGET, WarningCode.OPEN_QUESTION)
 

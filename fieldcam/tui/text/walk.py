@@ -3,8 +3,8 @@
 from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_count
-from fieldcam.commands.state import DisplayedCapture, Stage, WalkState
-from fieldcam.commands.visit import format_tags, format_unfinished
+from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
+from fieldcam.season.commands.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune

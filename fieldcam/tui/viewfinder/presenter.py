@@ -13,15 +13,15 @@ from typing import Generic, TypeVar
 
 from textual.screen import Screen
 
-from fieldcam.commands import counts
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.commands.undo import redo, undo_in_cluster
-from fieldcam.dataset.best_views import VisitComparison
-from fieldcam.dataset.strips import draw_close_up, format_remark
 from fieldcam.report.canvas import Point
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Crop, Placed, find_placed
+from fieldcam.season.commands import counts
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
+from fieldcam.season.commands.undo import redo, undo_in_cluster
+from fieldcam.season.queries.best_views import VisitComparison
+from fieldcam.season.queries.strips import draw_close_up, format_remark
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets

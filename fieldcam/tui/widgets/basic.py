@@ -19,8 +19,8 @@ from textual.visual import VisualType
 from textual.widget import Widget
 from textual.widgets import Button, DataTable, ProgressBar, Static
 
-from fieldcam.commands.state import WalkState
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands.state import WalkState
 from fieldcam.tui.text.walk import Band, format_progress
 from fieldcam.workflows.walk.device_status import Battery, is_battery_low, read_batteries
 

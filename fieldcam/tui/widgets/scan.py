@@ -15,8 +15,8 @@ from textual.geometry import Region
 from textual.strip import Strip
 from textual.widget import Widget
 
-from fieldcam.dataset.strips import format_remark
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.queries.strips import format_remark
 from fieldcam.tui.appearance import Appearance, Tone
 from fieldcam.tui.text.walk import Band, format_picture_hint, format_views
 from fieldcam.tui.walk_view import WalkView

@@ -15,9 +15,6 @@ from typing import Protocol
 import numpy as np
 from PIL import Image
 
-from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.best_views import measure_scale
-from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import INK, Canvas, Point, Size, measure_pill_px
 from fieldcam.report.photos import (
@@ -29,6 +26,9 @@ from fieldcam.report.photos import (
     list_extremes,
     place_labels,
 )
+from fieldcam.season.commands.state import DisplayedCapture
+from fieldcam.season.queries.best_views import measure_scale
+from fieldcam.season.queries.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.types import (
     Detection,

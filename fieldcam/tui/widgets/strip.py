@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fieldcam.dataset.best_views import VisitComparison
-from fieldcam.dataset.strips import draw_comparison
 from fieldcam.report.canvas import Rect, Size
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.queries.best_views import VisitComparison
+from fieldcam.season.queries.strips import draw_comparison
 from fieldcam.tui.widgets.sketch import PhotoSketch
 from fieldcam.types import ImageU8
 

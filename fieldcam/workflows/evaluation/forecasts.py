@@ -6,7 +6,6 @@ from datetime import date
 
 import numpy as np
 
-from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.errors import InputError
 from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
@@ -15,6 +14,7 @@ from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.rates import CUTOFF_FRACTION, judge_growth
 from fieldcam.growth.reference import compute_reference_rates
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
+from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Sighting, SizeSource

@@ -4,8 +4,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from fieldcam._util.text import format_optional
-from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.decoder import load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import encode_jpeg
 from fieldcam.report.page import (
@@ -21,6 +19,8 @@ from fieldcam.report.page import (
 )
 from fieldcam.report.photos import Ring, draw_photo
 from fieldcam.report.strip import GOOD_FILL
+from fieldcam.season.commands.state import DisplayedCapture
+from fieldcam.season.queries.decoder import load_rectified_region
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef, Region
 from fieldcam.types.images import brighten

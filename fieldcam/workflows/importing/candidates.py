@@ -8,8 +8,8 @@ from datetime import date, datetime
 from functools import cached_property
 from pathlib import Path, PureWindowsPath
 
-from fieldcam.dataset.best_views import VisitComparison, find_best_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
+from fieldcam.season.queries.best_views import VisitComparison, find_best_views
 from fieldcam.storage.journal.events import Footage, PassExcluded
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.captures import read_result_file

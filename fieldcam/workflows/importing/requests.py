@@ -8,8 +8,8 @@ from enum import StrEnum
 from pathlib import Path
 
 from fieldcam._util.text import format_count
-from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.best_views import VisitComparison
+from fieldcam.season.commands.state import DisplayedCapture
+from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.tracking.tracks import View
 from fieldcam.types import Reason, SavedCapture, ScanState
 from fieldcam.types.scans import FruitletList

@@ -16,14 +16,18 @@ from typing import TypeVar
 from fieldcam._util.cores import allocate_import
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
-from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, find_season
-from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.best_views import load_comparison
-from fieldcam.dataset.history import check_size_coverage
 from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.growth.warnings import check_dates
 from fieldcam.report.growth_warnings import format_warning
+from fieldcam.season.commands.blocks import (
+    check_tag_size_change,
+    find_measured_tag_size_mm,
+    find_season,
+)
+from fieldcam.season.commands.state import DisplayedCapture
+from fieldcam.season.queries.best_views import load_comparison
+from fieldcam.season.queries.history import check_size_coverage
 from fieldcam.storage.formats.capture_folders import CaptureFile, CaptureFolder, recording_day
 from fieldcam.storage.formats.pair_files import read_pair_files
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR

@@ -5,10 +5,10 @@ from collections.abc import Iterable
 from datetime import date, timedelta
 
 from fieldcam._util.text import escape_surrogates
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.scans import locate_detection, store_shown_numbers
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CorruptResultError
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.scan_progress import locate_detection, store_shown_numbers
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import build_scan_input
 from fieldcam.storage.journal.season import Capture, Scan

@@ -8,8 +8,8 @@ from datetime import date
 from functools import cache
 from operator import attrgetter
 
-from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
+from fieldcam.season.commands.blocks import is_out_of_season
 from fieldcam.storage.journal.events import Footage
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason

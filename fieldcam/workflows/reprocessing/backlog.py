@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import CalibrationError
+from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal.season import Capture, group_by_analysis
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, StoreReader

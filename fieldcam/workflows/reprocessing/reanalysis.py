@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from fieldcam._version import __version__
-from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
+from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import align_corrections
 from fieldcam.storage.journal.season import Capture, group_by_analysis

@@ -18,9 +18,9 @@ from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import Receiver, Source
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.state import SyncProgress
 from fieldcam.errors import CorruptDatabaseError, FieldcamError, StorageError
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.state import SyncProgress
 from fieldcam.storage.store.connection import check_pages, connect_read_only
 from fieldcam.storage.store.folder import DataFolder, find_database
 from fieldcam.storage.store.recovery import check_file, format_file_problems

@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import EntryId
 from fieldcam.types.results import PointPx, SpanPx
 
@@ -21,7 +21,7 @@ class Walk(Protocol):
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
-        """Queue a command from `commands/`, to be called with the open visit and these arguments.
+        """Queue a command from `season/commands/`, to be called with the open visit and these arguments.
 
         The answer is a message such as `Done`, `Refused` or `ConfirmationRequested`.
         """

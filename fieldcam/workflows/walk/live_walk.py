@@ -29,19 +29,24 @@ from fieldcam.camera.autocapture.machine import (
 )
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
-from fieldcam.capturing.calibration import CameraCalibration
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.errors import (
+from fieldcam.errors import FieldcamError
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.errors import (
     CommandRefusedError,
     ConfirmationRequiredError,
     DateChange,
     DateChangedError,
 )
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.navigation import check_photo_is_due, follow_aim, move_to_subject, plan_shot
-from fieldcam.commands.scans import end_pass
-from fieldcam.commands.visit import OpenVisit, VisitReader
-from fieldcam.errors import FieldcamError
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.navigation import (
+    check_photo_is_due,
+    follow_aim,
+    move_to_subject,
+    plan_shot,
+)
+from fieldcam.season.commands.scan_progress import end_pass
+from fieldcam.season.commands.visit import OpenVisit, VisitReader
+from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId, Preview, WalkRoute, cluster_name
 from fieldcam.types.aiming import PreviewResult, RingSource
@@ -185,7 +190,7 @@ class LiveWalk:
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
-        """Queue one of the commands in `commands/`, with its arguments."""
+        """Queue one of the commands in `season/commands/`, with its arguments."""
         self._submit(partial(self._run_command, lambda: command(self._visit, *args, **kwargs)))
 
     def shoot(self) -> None:

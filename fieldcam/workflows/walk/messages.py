@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
-from fieldcam.commands.checks import Outline
-from fieldcam.commands.errors import Alternative, DateChange
-from fieldcam.commands.state import WalkState
 from fieldcam.errors import FieldcamError
+from fieldcam.season.commands.checks import Outline
+from fieldcam.season.commands.errors import Alternative, DateChange
+from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
 from fieldcam.types.results import PointPx, SpanPx

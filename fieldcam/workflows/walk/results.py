@@ -9,18 +9,18 @@ from functools import partial
 from time import perf_counter
 from typing import Protocol
 
-from fieldcam.capturing.calibration import CameraCalibration
-from fieldcam.commands.checks import Outline, add_outline
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.scans import store_final_numbers
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import (
     AnalysisTimeoutError,
     CalibrationError,
     FieldcamError,
     WorkerStoppedError,
 )
+from fieldcam.season.commands.checks import Outline, add_outline
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.scan_progress import store_final_numbers
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, group_by_analysis
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture

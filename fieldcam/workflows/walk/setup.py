@@ -12,15 +12,15 @@ from functools import partial
 
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam._version import EARLIEST_DAY
-from fieldcam.commands.blocks import import_route
-from fieldcam.commands.errors import CommandRefusedError, DateChange, SetupConfirmationError
-from fieldcam.commands.undo import filter_undoable, revoke
-from fieldcam.commands.visit import find_last_walk
 from fieldcam.errors import StorageFullError
 from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import check_tree_settings
 from fieldcam.report.growth_warnings import format_warnings
+from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.errors import CommandRefusedError, DateChange, SetupConfirmationError
+from fieldcam.season.commands.undo import filter_undoable, revoke
+from fieldcam.season.commands.visit import find_last_walk
 from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Moment

@@ -13,9 +13,9 @@ from time import perf_counter
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.capturing.calibration import CameraCalibration
-from fieldcam.commands.navigation import PhotoRequest
 from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
+from fieldcam.season.commands.navigation import PhotoRequest
+from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.store.store import Store, now
 from fieldcam.types import EntryId, Position, Preview, RawPair, SavedCapture, SideBySideFrame

@@ -10,17 +10,21 @@ from support.requests import apply, do
 from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
 import fieldcam
-from fieldcam.commands.caliper_sheet import CaliperSheet, build_caliper_record, load_caliper_sheet
-from fieldcam.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.navigation import go_to, go_to_next_tree
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block
-from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import InputError
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.caliper_sheet import (
+    CaliperSheet,
+    build_caliper_record,
+    load_caliper_sheet,
+)
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block
+from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import BlockCreated, Calipered
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import Answer, Presence, ScanState, SizeSource

@@ -14,15 +14,15 @@ from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.commands.calipers import enter_caliper
-from fieldcam.commands.captures import correct_tag
-from fieldcam.commands.checks import add_hidden, remove
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.navigation import go_to, skip_cluster
-from fieldcam.commands.undo import undo_in_cluster, undo_last
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
+from fieldcam.season.commands.calipers import enter_caliper
+from fieldcam.season.commands.captures import correct_tag
+from fieldcam.season.commands.checks import add_hidden, remove
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.navigation import go_to, skip_cluster
+from fieldcam.season.commands.undo import undo_in_cluster, undo_last
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import build_record, forecast_block, load_clusters
 from fieldcam.storage.journal.events import ResultChosen
 
 

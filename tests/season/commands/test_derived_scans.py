@@ -19,12 +19,12 @@ from support.requests import apply, do, on, one_more
 from support.scans import TAG_ID, add_views, finish
 from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_store
 
-from fieldcam.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.fruitlets import enter_size
-from fieldcam.commands.navigation import go_to, skip_cluster
-from fieldcam.commands.scans import finish_scan, store_shown_numbers
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.navigation import go_to, skip_cluster
+from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.captures import get_exposure, save_images
 from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict

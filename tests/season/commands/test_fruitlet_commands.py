@@ -24,15 +24,15 @@ from support.scans import TAG_ID, add_views, finish
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import remove
-from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.undo import undo_in_cluster, undo_last
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import build_record, load_clusters
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.undo import undo_in_cluster, undo_last
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.types import Answer, Presence, ReasonCode, Status
 from fieldcam.types.scans import Ambiguity
 

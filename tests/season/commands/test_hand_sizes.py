@@ -14,16 +14,16 @@ from support.requests import CONFIRM, answer_as_0_8, apply, do, keep_hidden, on,
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
-from fieldcam.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import remove
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import enter_size, mark_king, match
-from fieldcam.commands.navigation import go_to, skip_cluster
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
+from fieldcam.season.commands.navigation import go_to, skip_cluster
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, SizeSource
 from fieldcam.types.scans import NextStep

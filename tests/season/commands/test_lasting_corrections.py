@@ -12,11 +12,11 @@ from support.requests import answer_as_0_8, apply, do, on
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import Outline, add_outline, remove
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.undo import undo_in_cluster
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import Outline, add_outline, remove
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.undo import undo_in_cluster
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Answer, Detection, Flag, Presence, Reason, ReasonCode, Status, Verdict
 
 MISSED = 5

@@ -11,14 +11,14 @@ from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.commands.checks import answer_link
-from fieldcam.commands.fruitlets import enter_size, match
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block, load_clusters
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.season.commands.checks import answer_link
+from fieldcam.season.commands.fruitlets import enter_size, match
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types.scans import Ambiguity
 

@@ -22,12 +22,12 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
-from fieldcam.commands.captures import correct_tag, retake, start_again
-from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.fruitlets import enter_size
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.captures import correct_tag, retake, start_again
+from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.season import Scan

@@ -7,10 +7,10 @@ import pytest
 from support.cli import Capture, run
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.commands.errors import SetupConfirmationError
-from fieldcam.commands.navigation import go_to_next_tree
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.season.commands.navigation import go_to_next_tree
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
 from fieldcam.types import PlannedRoute, PlannedStop, Setting
 from fieldcam.workflows.walk.setup import WalkSetup

@@ -26,17 +26,17 @@ from support.walks.grown import photograph
 from support.walks.live import open_walk_harness
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
-from fieldcam.commands.calipers import enter_caliper
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import answer_link, confirm_list
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.report.growth_text import format_reason
+from fieldcam.season.commands.calipers import enter_caliper
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import answer_link, confirm_list
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Missing
 from fieldcam.storage.journal.legacy import Decided
 from fieldcam.tracking.tracks import build_block_record

@@ -13,11 +13,11 @@ from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
-from fieldcam.commands.calipers import enter_caliper
-from fieldcam.commands.navigation import go_to, plan_shot, skip_cluster
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import AnalysisError
+from fieldcam.season.commands.calipers import enter_caliper
+from fieldcam.season.commands.navigation import go_to, plan_shot, skip_cluster
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, ScanState
 

@@ -13,8 +13,8 @@ from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
-from fieldcam.commands.visit import VisitReader
-from fieldcam.dataset.history import load_history
+from fieldcam.season.commands.visit import VisitReader
+from fieldcam.season.queries.history import load_history
 from fieldcam.storage.journal.events import Calipered, Kept
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import EntryId

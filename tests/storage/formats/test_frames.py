@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 from support.recorded_pairs import HEIGHT, WIDTH, write_calibration, write_image
 
-from fieldcam.dataset.decoder import demosaic_region
 from fieldcam.errors import ImageReadError, InputError
+from fieldcam.season.queries.decoder import demosaic_region
 from fieldcam.storage.formats.capture_folders import read_capture_folder
 from fieldcam.storage.formats.images import read_image, read_views
 from fieldcam.storage.formats.pair_files import read_pair_files

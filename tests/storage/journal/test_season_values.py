@@ -9,8 +9,8 @@ import pytest
 from support.factories.results import TAG, encoded, make_analysis_result
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
-from fieldcam.commands.visit import VisitReader, find_last_walk
-from fieldcam.dataset.history import load_history
+from fieldcam.season.commands.visit import VisitReader, find_last_walk
+from fieldcam.season.queries.history import load_history
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import (
     Added,

@@ -12,9 +12,9 @@ from support.walks.grown import grown_field
 from support.walks.live import make_walk_result, open_walk_harness
 from support.walks.stored import flip_a_bit, forget_caches, list_events, small_store
 
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.state import Stage
 from fieldcam.errors import CorruptResultError, ExitCode
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.state import Stage
 from fieldcam.storage.journal.events import Analyzed
 from fieldcam.storage.store.captures import read_result
 from fieldcam.storage.store.folder import Objects

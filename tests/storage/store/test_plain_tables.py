@@ -13,8 +13,8 @@ from support.walks.live import PATIENCE_S, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, select, small_store
 
 import fieldcam
-from fieldcam.commands.scans import finish_scan
-from fieldcam.dataset.forecast import forecast_block
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import (
     BlockCreated,
     BlockMerged,

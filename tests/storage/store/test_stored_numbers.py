@@ -14,9 +14,9 @@ from support.sync import Laptop
 from support.walks.reanalyzed import NEW
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.commands.fruitlets import enter_size
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.history import load_history
+from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.history import load_history
 from fieldcam.types import Answer
 from fieldcam.workflows.reprocessing.reanalysis import activate_results, list_candidates
 

@@ -19,10 +19,11 @@ from support.sync import Laptop
 from support.walks.grown import DAYS, grown_field
 from support.walks.stored import StoredWalk
 
-from fieldcam.commands.caliper_sheet import build_caliper_record
-from fieldcam.commands.calipers import enter_caliper, finish_calipers, open_cluster
-from fieldcam.commands.captures import correct_tag, retake, write_note
-from fieldcam.commands.checks import (
+from fieldcam.errors import InputError
+from fieldcam.season.commands.caliper_sheet import build_caliper_record
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
+from fieldcam.season.commands.captures import correct_tag, retake, write_note
+from fieldcam.season.commands.checks import (
     Outline,
     ShownList,
     add_outline,
@@ -33,15 +34,14 @@ from fieldcam.commands.checks import (
     remove,
     reopen,
 )
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import enter_size, mark_king, match
-from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.undo import redo, undo_in_cluster, undo_last
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import load_clusters
-from fieldcam.dataset.teamwork import resolve_conflict
-from fieldcam.errors import InputError
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.teamwork import resolve_conflict
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import load_clusters
 from fieldcam.storage.journal.events import Added, KingChosen, Outlined
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting

@@ -14,9 +14,9 @@ from support.walks.stored import FIRST_DAY, StoredWalk, delete_database, raw_pai
 
 from fieldcam._util.system import identify_disk
 from fieldcam.cli.main import main
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.entries import encode_entry
 from fieldcam.storage.journal.events import DeviceNamed, Skipped
 from fieldcam.storage.store.folder import LOG_NAME

@@ -17,13 +17,13 @@ from support.walks.grown import DAYS
 from support.walks.reanalyzed import NEW, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk
 
-from fieldcam.commands.blocks import import_route
-from fieldcam.commands.captures import retake
-from fieldcam.commands.checks import remove
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode
+from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import (
     BlockCreated,
     BlockDescribed,

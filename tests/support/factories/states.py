@@ -8,9 +8,9 @@ from typing import Any, Literal
 
 import numpy as np
 
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.commands.subject import CommandSubject, run_if_current
+from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store

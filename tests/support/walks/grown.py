@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fieldcam.commands.scans import to_pixel
+from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.storage.journal.events import Kept, Numbered
 from fieldcam.types import Position, TagPose
 from support.factories.clusters import made_view, ring

@@ -11,11 +11,11 @@ from typing import Self, TypeVar
 
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.capturing.calibration import LatestCalibration
-from fieldcam.commands.errors import DateChange
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import VisitReader, VisitState
 from fieldcam.errors import CameraUnpluggedError
+from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import VisitReader, VisitState
+from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal import season
 from fieldcam.types import (
     AnalysisResult,

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.commands.checks import remove
-from fieldcam.commands.fruitlets import enter_size, mark_king
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import to_pixel
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.fruitlets import enter_size, mark_king
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import to_pixel
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept, PhotoNoted, TargetChosen
 from fieldcam.types import (
     AnalysisResult,

@@ -5,8 +5,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept
 from fieldcam.types import EntryId
 from support.factories.clusters import Pose, Sphere, made_view, ring

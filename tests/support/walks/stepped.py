@@ -6,9 +6,9 @@ from queue import SimpleQueue
 from unittest.mock import patch
 
 from fieldcam.camera.autocapture.machine import MAX_MISSED_PREVIEWS
-from fieldcam.commands.navigation import PhotoRequest
-from fieldcam.commands.state import WalkState
 from fieldcam.errors import CameraUnpluggedError, FlashError
+from fieldcam.season.commands.navigation import PhotoRequest
+from fieldcam.season.commands.state import WalkState
 from fieldcam.types import Preview, Reason, ReasonCode, SavedCapture, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.workflows.walk import messages

@@ -7,7 +7,7 @@ import pytest
 from support.factories.results import CAMERA
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.capturing.calibration import store_fixed_calibration
+from fieldcam.season.queries.calibration import store_fixed_calibration
 from fieldcam.types import Calibration
 from fieldcam.vision.calibration.formats.readers import load_camera
 from fieldcam.vision.calibration.rig import format_rectified_calibration

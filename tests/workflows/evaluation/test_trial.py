@@ -8,10 +8,10 @@ import pytest
 from support.requests import apply, do, on
 from support.trials import TAGS, Trial
 
-from fieldcam.commands.checks import remove
-from fieldcam.commands.counts import enter_count
-from fieldcam.commands.fruitlets import enter_size
 from fieldcam.errors import InputError
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.storage.formats.output import Json
 from fieldcam.types import Floats
 from fieldcam.workflows.evaluation.comparison import compare_block, sum_counts

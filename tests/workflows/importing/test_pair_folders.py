@@ -26,8 +26,6 @@ from support.recorded_pairs import (
 )
 from support.walks.stored import list_actions, list_events, raw_pair, save, small_store
 
-from fieldcam.commands.visit import find_last_walk
-from fieldcam.dataset.export import list_accepted_captures
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -35,6 +33,8 @@ from fieldcam.errors import (
     StorageError,
     WorkerStoppedError,
 )
+from fieldcam.season.commands.visit import find_last_walk
+from fieldcam.season.queries.export import list_accepted_captures
 from fieldcam.storage.formats.capture_folders import read_capture_folder
 from fieldcam.storage.formats.images import read_image
 from fieldcam.storage.journal.events import (

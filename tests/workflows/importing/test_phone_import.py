@@ -14,12 +14,12 @@ from support.phones import BLOCK, PhoneSeason, encode, list_true_sizes_mm, read_
 from support.recordings import read_frames
 from support.sync import Laptop, content, give_each_folder_its_disk
 
-from fieldcam.commands.blocks import import_route
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.demo.block import DAYS
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import BlockCreated, Calipered, SettingChanged
 from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store

@@ -15,9 +15,9 @@ from support.fake_clips import FIRST, SECOND, Loop, Phone
 from support.phone_loops import DIAMETERS_MM
 
 from fieldcam._util.cores import Allocation
-from fieldcam.dataset.forecast import forecast_block
-from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.season.queries.forecast import forecast_block
+from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.store.recovery import verify_folder
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import TAG_SIZE_MM, Expectation, ReasonCode, SavedCapture, Setting

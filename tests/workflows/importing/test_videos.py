@@ -28,9 +28,9 @@ from fieldcam.camera import recording
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.cli import main
-from fieldcam.commands.blocks import import_route
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
+from fieldcam.season.commands.blocks import import_route
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import (

@@ -12,10 +12,10 @@ from support.requests import apply, do
 from support.scans import TAG_ID, finish
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.captures import retake, start_again
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.captures import retake, start_again
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept
 from fieldcam.storage.journal.legacy import Decided
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict

@@ -19,13 +19,13 @@ from support.walks.reanalyzed import NEW, threads
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
 from fieldcam._version import __version__
-from fieldcam.commands.checks import Outline, add_outline, remove
-from fieldcam.commands.fruitlets import Pick, enter_size, mark_king
-from fieldcam.commands.scans import locate_detection, store_shown_numbers
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import check_records
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.checks import Outline, add_outline, remove
+from fieldcam.season.commands.fruitlets import Pick, enter_size, mark_king
+from fieldcam.season.commands.scan_progress import locate_detection, store_shown_numbers
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import check_records
 from fieldcam.storage.journal import events, legacy
 from fieldcam.storage.store.store import Store
 from fieldcam.types import (

@@ -10,13 +10,13 @@ from support.walks.grown import DAYS, START
 from support.walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk, list_events, small_store
 
-from fieldcam.commands.checks import remove
-from fieldcam.commands.fruitlets import mark_king
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import forecast_block, load_clusters
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.fruitlets import mark_king
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.storage.journal.events import AnalysisFailure, Analyzed
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store

@@ -11,7 +11,7 @@ from support.requests import ask
 from support.sync import Laptop, give_each_folder_its_disk, images
 from support.walks.live import PATIENCE_S, open_walk_harness
 
-from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.storage.store.folder import DataFolder
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.storage.sync.push import PushProgress

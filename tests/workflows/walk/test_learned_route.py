@@ -10,12 +10,12 @@ from support.requests import do
 from support.walks.live import WalkHarness, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.captures import correct_tag, retake
-from fieldcam.commands.errors import Alternative
-from fieldcam.commands.navigation import go_to, go_to_next_tree
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import undo_last
+from fieldcam.season.commands.captures import correct_tag, retake
+from fieldcam.season.commands.errors import Alternative
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.storage.journal.events import RoutePlanned, TagAssigned
 from fieldcam.types import AnalysisResult, ReasonCode, Status
 from fieldcam.worker.submission import VerdictReady

@@ -10,13 +10,6 @@ from support.requests import CONFIRM, RESTART, SHOOT, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.commands.captures import correct_tag, retake, write_note
-from fieldcam.commands.checks import remove
-from fieldcam.commands.errors import Alternative
-from fieldcam.commands.navigation import go_to, skip_cluster, step
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.state import Stage, WalkState
-from fieldcam.commands.undo import undo_last
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -24,6 +17,13 @@ from fieldcam.errors import (
     StorageFullError,
     WorkerStoppedError,
 )
+from fieldcam.season.commands.captures import correct_tag, retake, write_note
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.errors import Alternative
+from fieldcam.season.commands.navigation import go_to, skip_cluster, step
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.state import Stage, WalkState
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.storage.journal.events import RoutePlanned
 from fieldcam.types import Expectation, RawPair, ReasonCode, ScanState
 from fieldcam.types import Status as VerdictStatus

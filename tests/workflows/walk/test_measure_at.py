@@ -11,12 +11,12 @@ from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, NEAR_TAG
 
-from fieldcam.commands.checks import add_outline
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import undo_in_cluster, undo_last
-from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
+from fieldcam.season.commands.checks import add_outline
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import undo_in_cluster, undo_last
+from fieldcam.season.queries.export import load_reviewed_capture
 from fieldcam.storage.formats.coco import _annotations
 from fieldcam.storage.journal.events import Outlined
 from fieldcam.storage.store.store import Store

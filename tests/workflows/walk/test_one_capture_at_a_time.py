@@ -12,12 +12,12 @@ from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, op
 from support.walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.commands.captures import correct_tag, retake
-from fieldcam.commands.checks import remove
-from fieldcam.commands.errors import DateChange
-from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.state import WalkState
+from fieldcam.season.commands.captures import correct_tag, retake
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import RawPair, ScanState
 from fieldcam.types.state import CameraState

@@ -20,12 +20,12 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import Pick, match
-from fieldcam.commands.navigation import go_to, go_to_next_tree, step
-from fieldcam.commands.scans import finish_scan, store_shown_numbers
-from fieldcam.commands.undo import undo_last
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.fruitlets import Pick, match
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
+from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import BlockCreated, Moved
 from fieldcam.types import Action, ScanState
 from fieldcam.types.scans import MAX_TURN_DEG, NextStep

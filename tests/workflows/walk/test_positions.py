@@ -9,7 +9,7 @@ from support.requests import REFRESH, SHOOT
 from support.walks.live import WalkHarness, open_walk_harness
 
 from fieldcam.camera.gps import Fix, Source
-from fieldcam.commands.state import WalkState
+from fieldcam.season.commands.state import WalkState
 from fieldcam.types import Position
 from fieldcam.workflows.walk.messages import Changed, Done, PositionLost, Saved
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import fieldcam.workflows.walk
-from fieldcam.commands.errors import Alternative
+from fieldcam.season.commands.errors import Alternative
 from fieldcam.tui.text.notices import to_notice
 from fieldcam.workflows.walk.messages import Refused
 

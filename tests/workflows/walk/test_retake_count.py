@@ -9,10 +9,10 @@ from support.requests import do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import NEAR_TAG, raw_pair
 
-from fieldcam.commands.captures import retake
-from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.visit import VisitReader
-from fieldcam.dataset.history import load_block_days
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.visit import VisitReader
+from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import AnalysisFailure, TagCorrected
 from fieldcam.types import EntryId, ReasonCode, Status
 from fieldcam.workflows.walk.messages import Done

@@ -13,10 +13,10 @@ from support.recordings import FRAMES_PER_PASS, FRAMES_PER_S, read_frames
 from support.walks.live import EventRecorder
 
 from fieldcam.camera.rig.device import UsbStereoRig
-from fieldcam.capturing.calibration import store_fixed_calibration
-from fieldcam.commands.visit import VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.demo.truth import load_truth
+from fieldcam.season.commands.visit import VisitReader
+from fieldcam.season.queries.calibration import store_fixed_calibration
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, Preview

@@ -12,8 +12,8 @@ from support.requests import RESTART, SHOOT, Request, do
 from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
-from fieldcam.commands.scans import finish_scan
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.journal import FileRole
 from fieldcam.storage.store.store import Store

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
-from fieldcam.commands.errors import DateChange, SetupConfirmationError
-from fieldcam.commands.visit import VisitReader
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.season.commands.errors import DateChange, SetupConfirmationError
+from fieldcam.season.commands.visit import VisitReader
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.storage.store.store import Store

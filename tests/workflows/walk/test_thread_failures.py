@@ -11,9 +11,9 @@ from support.requests import REFRESH, RESTART, SHOOT, START_PREVIEW, do
 from support.screens import SMALL, AppDriver, drive
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
-from fieldcam.commands.captures import write_note
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InternalError, StorageError
+from fieldcam.season.commands.captures import write_note
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk import messages
 

@@ -10,11 +10,11 @@ from support.cli import Capture, run
 from support.walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.commands.caliper_sheet import build_caliper_record
-from fieldcam.commands.visit import OpenVisit
-from fieldcam.dataset.forecast import build_record, load_clusters
-from fieldcam.dataset.history import load_block_days
 from fieldcam.growth.visits import group_visits
+from fieldcam.season.commands.caliper_sheet import build_caliper_record
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.forecast import build_record, load_clusters
+from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import Calipered
 from fieldcam.storage.store.store import Store
 from fieldcam.tui.text.setup import format_visit

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Concatenate, ParamSpec, Self
 
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Capture
 from fieldcam.types import EntryId
 

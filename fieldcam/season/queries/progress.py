@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 
-from fieldcam.dataset.forecast import forecast_block
-from fieldcam.dataset.spreadsheets import Spreadsheet, forecast_table, read_spreadsheet
 from fieldcam.errors import InputError
 from fieldcam.growth.recommendation import Recommendation
+from fieldcam.season.queries.forecast import forecast_block
+from fieldcam.season.queries.spreadsheets import Spreadsheet, forecast_table, read_spreadsheet
 from fieldcam.storage.store.store import open_read_only
 
 MAX_BLOCKS = 6

@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from fieldcam._util.text import escape_surrogates, format_count
-from fieldcam.commands import CommandOutcome, check_tag_id
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import check_unlocked, exclude_passes, store_numbers
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome, check_tag_id
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passes, store_numbers
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Scan
 from fieldcam.tracking.tracks import FIRST_OUTLINE_ID

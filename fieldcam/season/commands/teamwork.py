@@ -6,8 +6,8 @@
 from collections.abc import Iterator
 from itertools import combinations
 
-from fieldcam.commands.undo import filter_undoable, revoke
 from fieldcam.errors import InputError
+from fieldcam.season.commands.undo import filter_undoable, revoke
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Block, Catalog, Conflict
 from fieldcam.storage.store.store import Store

@@ -7,7 +7,7 @@ raises CommandRefusedError or ConfirmationRequiredError, nothing is written.
 
 from dataclasses import dataclass
 
-from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.types import HIGHEST_TAG_ID, EntryId
 
 MAX_MM = 100.0

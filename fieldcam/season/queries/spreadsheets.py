@@ -15,12 +15,12 @@ import msgspec
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
-from fieldcam.dataset.forecast import write_report
 from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
+from fieldcam.season.queries.forecast import write_report
 from fieldcam.storage.spreadsheets.ledger import is_positional
 from fieldcam.types import SprayRecord
 

@@ -6,9 +6,9 @@ from functools import partial
 from pathlib import Path
 
 from fieldcam._util.text import format_count, normalize_name
-from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
+from fieldcam.season.commands.errors import SetupConfirmationError
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.folder import LOG_NAME

@@ -9,10 +9,10 @@ from support.requests import apply, do, on, one_more
 from support.scans import add_views, finish
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
-from fieldcam.commands.checks import remove
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
-from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
+from fieldcam.season.queries.history import ClusterHistory, load_block_days, load_history
 from fieldcam.storage.journal.events import (
     ClusterConfirmed,
     Kept,

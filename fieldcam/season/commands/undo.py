@@ -2,10 +2,10 @@
 
 from collections.abc import Collection, Iterable
 
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import NUMBERS_SHOWN, exclude_passes
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.scan_progress import NUMBERS_SHOWN, exclude_passes
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Statement
 from fieldcam.storage.journal.events import UndoScope

@@ -9,14 +9,6 @@ from datetime import date
 from functools import lru_cache
 from math import ceil
 
-from fieldcam.dataset.best_views import (
-    FruitletPair,
-    FruitletView,
-    FruitletVisit,
-    VisitComparison,
-    load_comparison,
-)
-from fieldcam.dataset.decoder import load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import Rect, Size, encode_jpeg
 from fieldcam.report.growth_warnings import format_day
@@ -32,6 +24,14 @@ from fieldcam.report.strip import (
     draw_strip,
     draw_tile,
 )
+from fieldcam.season.queries.best_views import (
+    FruitletPair,
+    FruitletView,
+    FruitletVisit,
+    VisitComparison,
+    load_comparison,
+)
+from fieldcam.season.queries.decoder import load_raw_image, load_rectified_region
 from fieldcam.storage.journal.lists import ClusterLists
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture, SizeSource

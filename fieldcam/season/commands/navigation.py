@@ -3,9 +3,13 @@
 from dataclasses import dataclass, replace
 
 from fieldcam.camera.autocapture.machine import PhotoRole
-from fieldcam.commands.errors import Alternative, CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.scans import store_final_numbers
-from fieldcam.commands.visit import FIRST_TREE, OpenVisit, VisitState
+from fieldcam.season.commands.errors import (
+    Alternative,
+    CommandRefusedError,
+    ConfirmationRequiredError,
+)
+from fieldcam.season.commands.scan_progress import store_final_numbers
+from fieldcam.season.commands.visit import FIRST_TREE, OpenVisit, VisitState
 from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.scans import NextStep

@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from datetime import date
 
-from fieldcam.commands import check_diameter, check_tag_id
-from fieldcam.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
-from fieldcam.commands.errors import CommandRefusedError, DateChangedError
-from fieldcam.commands.fruitlets import confirm_last_photos
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import store_numbers
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
+from fieldcam.season.commands import check_diameter, check_tag_id
+from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
+from fieldcam.season.commands.errors import CommandRefusedError, DateChangedError
+from fieldcam.season.commands.fruitlets import confirm_last_photos
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.scan_progress import store_numbers
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 
-from fieldcam.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
-from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.best_views import VisitComparison, load_comparison
 from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.season.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.queries.best_views import VisitComparison, load_comparison
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Correction, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason

@@ -10,10 +10,10 @@ from datetime import date
 from itertools import takewhile
 from typing import Any, Self
 
-from fieldcam.commands import check_diameter
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import check_unlocked, locate_detection, store_numbers
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import check_diameter
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.scan_progress import check_unlocked, locate_detection, store_numbers
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import list_used_numbers
 from fieldcam.storage.store.seasons import StoredSeason

@@ -11,11 +11,16 @@ from datetime import date
 import msgspec
 
 from fieldcam._util.text import format_count, format_sd
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import Pick, find_row, record_addition, record_statement
-from fieldcam.commands.scans import check_unlocked, locate_detection, store_numbers, to_pixel
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.fruitlets import Pick, find_row, record_addition, record_statement
+from fieldcam.season.commands.scan_progress import (
+    check_unlocked,
+    locate_detection,
+    store_numbers,
+    to_pixel,
+)
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer, Detection, DetectionRef, EntryId, Presence, cluster_name

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Mapping
 from datetime import date
 
 from fieldcam._util.text import format_count
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.errors import Alternative, CommandRefusedError
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.errors import Alternative, CommandRefusedError
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, group_by_pass
 from fieldcam.storage.store.seasons import StoredSeason

@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 from datetime import date
 
-from fieldcam.commands.checks import ShownList
-from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.best_views import VisitComparison, load_comparison
-from fieldcam.dataset.history import load_last_photo
+from fieldcam.season.commands.checks import ShownList
+from fieldcam.season.commands.state import DisplayedCapture
+from fieldcam.season.queries.best_views import VisitComparison, load_comparison
+from fieldcam.season.queries.history import load_last_photo
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types.scans import FruitletList
 

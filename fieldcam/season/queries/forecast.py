@@ -75,7 +75,7 @@ def forecast_block(
     trees = compute_tree_forecasts(report.forecast, known, _locate_trees(season))
     strips = None
     if with_strips:
-        from fieldcam.dataset.strips import render_strips
+        from fieldcam.season.queries.strips import render_strips
 
         strips = render_strips(season, clusters, report.forecast.end.days[-1])
     return summarize_forecast(

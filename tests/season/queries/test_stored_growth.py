@@ -12,9 +12,9 @@ from support.walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from export.simulator.plan import BlockPlan as PlannedBlock
-from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.report.wide_table import format_wide_table
+from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import SizeSource
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES

@@ -10,13 +10,13 @@ from functools import cached_property
 from operator import itemgetter
 from typing import NamedTuple
 
-from fieldcam.commands.errors import (
+from fieldcam.season.commands.errors import (
     Alternative,
     CommandRefusedError,
     ConfirmationRequiredError,
     DateChange,
 )
-from fieldcam.commands.state import DisplayedCapture, WalkState, WalkSummary
+from fieldcam.season.commands.state import DisplayedCapture, WalkState, WalkSummary
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Visit
 from fieldcam.storage.store.seasons import StoredSeason
@@ -226,7 +226,7 @@ class VisitReader:
 
 @dataclass(slots=True)
 class OpenVisit(VisitReader):
-    """A visit that commands can change. `commands/` has the commands."""
+    """A visit that commands can change. `season/commands/` has the commands."""
 
     store: Store
     is_confirmed: bool = False

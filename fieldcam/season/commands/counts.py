@@ -3,9 +3,9 @@
 from datetime import date
 
 from fieldcam._util.text import format_count
-from fieldcam.commands import CommandOutcome
-from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.visit import OpenVisit
+from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import ClusterCount, cluster_name

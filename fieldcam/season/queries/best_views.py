@@ -6,7 +6,7 @@ from datetime import date
 from functools import cache
 from statistics import median
 
-from fieldcam.commands.state import DisplayedCapture
+from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (

@@ -1,1 +1,0 @@
-"""Choosing views and having them analyzed, for a live walk and for an import alike."""

@@ -1,1 +1,0 @@
-"""A stored season: import, history, forecasts, reprocessing and export."""
