@@ -87,10 +87,10 @@ measure-advice: $(VENV)/.test-ready ## Count wrong advice on blocks with messy t
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.list_errors $(MISSES_ARGS)
 
 record-demo: $(VENV)/.render-ready ## Render the demo's videos again (20 minutes; needs ffmpeg)
-	$(BIN)/python -m export record-walk fieldcam/demo/recording --seed 1 --clusters 21,0 --crf 24
+	$(BIN)/python -m export record-walk fieldcam/ui/demo/recording --seed 1 --clusters 21,0 --crf 24
 
 update-reference: $(VENV)/.demo-ready ## Regenerate the command reference
-	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
+	$(BIN)/python -P -m fieldcam.ui.cli.reference > docs/reference/cli.md
 
 update-screenshots: $(VENV)/.test-ready ## Regenerate the screenshots and the README's recording
 	PYTHONPATH=tests $(BIN)/python -m screenshots

@@ -11,8 +11,8 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam.cli import main
-from fieldcam.demo.block import CALIBRATION, SAMPLES, VISITS
+from fieldcam.ui.cli import main
+from fieldcam.ui.demo.block import CALIBRATION, SAMPLES, VISITS
 
 FRAMES = {"from_left_": 49, "": 7, "from_right_": 36}
 """Three frames of the first loop."""

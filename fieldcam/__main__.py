@@ -4,6 +4,6 @@ from fieldcam._util.safe_path import remove_cwd_from_path
 
 remove_cwd_from_path()
 
-from fieldcam.cli import entry_point  # noqa: E402
+from fieldcam.ui.cli import entry_point  # noqa: E402
 
 entry_point()

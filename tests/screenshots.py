@@ -23,14 +23,14 @@ from support.terminals import Terminal
 from support.tutorial import TUTORIAL, regenerate_tutorial
 from support.viewfinder import PORTRAIT, open_chromium
 
-from fieldcam.demo.app import TURN_S
-from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.season.queries.images import load_rectified_pair
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import ScanState
+from fieldcam.ui.demo.app import TURN_S
+from fieldcam.ui.demo.block import VISITS
 from fieldcam.vision.model_registry import find_models
 
 RECORDED = 2

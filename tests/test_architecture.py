@@ -54,13 +54,13 @@ def test_ui_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
 
 @pytest.mark.integration
 def test_the_command_line_defers_heavy_imports() -> None:
-    parse = "from fieldcam.cli.reference import build_reference; build_reference()"
+    parse = "from fieldcam.ui.cli.reference import build_reference; build_reference()"
     assert not loaded_by(parse) & HEAVY
 
 
 def test_export_does_not_import_the_command_line() -> None:
     graph = grimp.build_graph("export", "fieldcam", cache_dir=None)
-    assert not graph.chain_exists("export", "fieldcam.cli", as_packages=True)
+    assert not graph.chain_exists("export", "fieldcam.ui.cli", as_packages=True)
 
 
 def test_no_import_cycles(imports: grimp.ImportGraph) -> None:

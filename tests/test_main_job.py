@@ -9,10 +9,10 @@ import pytest
 from support.cli import Capture, run
 from support.recordings import LOOP, read_frames
 
-from fieldcam.demo.block import CALIBRATION, DAYS, VISITS
-from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode
 from fieldcam.storage.store.store import open_read_only
+from fieldcam.ui.demo.block import CALIBRATION, DAYS, VISITS
+from fieldcam.ui.demo.truth import load_truth
 
 FRAMES = LOOP.start, LOOP.start + 12
 """Two views of the demo's first cluster."""

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.cli.camera.commands import RULE
-from fieldcam.cli.main import main
+from fieldcam.ui.cli.camera.commands import RULE
+from fieldcam.ui.cli.main import main
 from fieldcam.vision.model_registry import BUNDLED_FOLDER, Precision, find_models, verify_model
 
 PAGES = ("viewfinder.html", "viewfinder.css", "viewfinder.js")
@@ -74,7 +74,7 @@ def test_wheel_includes_networks_and_type_marker(tmp_path: Path) -> None:
     assert "fieldcam/py.typed" in names
     units = [path for path in (ROOT / "systemd").rglob("*") if path.is_file()]
     assert {f"fieldcam/{path.relative_to(ROOT)}" for path in units} <= set(names)
-    assert {f"fieldcam/web/static/{name}" for name in PAGES} <= set(names)
+    assert {f"fieldcam/ui/web/static/{name}" for name in PAGES} <= set(names)
     assert not [name for name in names if name.startswith(("tests", "export"))]
 
 

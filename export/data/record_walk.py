@@ -19,9 +19,9 @@ from export.simulator.passes import PASS_S, SimulatedPass
 from export.simulator.plan import FIRST_TAG_ID
 from fieldcam._util.atomic import make_temp_path, write_durably
 from fieldcam._util.command_line import Count, parse_count, parse_with
-from fieldcam.demo.truth import TrueFruitlet, TruePass, TrueWalk
 from fieldcam.errors import InputError
 from fieldcam.storage.formats.images import encode_png
+from fieldcam.ui.demo.truth import TrueFruitlet, TruePass, TrueWalk
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 FRAMES_PER_S = 8

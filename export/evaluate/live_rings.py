@@ -12,8 +12,6 @@ from PIL import Image
 
 from export.evaluate.study_captures import load_pipeline
 from fieldcam.camera.recording import PREVIEW_STEP
-from fieldcam.demo.block import VISITS
-from fieldcam.demo.truth import TrueFruitlet, TruePass, TrueWalk, load_truth
 from fieldcam.storage.formats.video import VideoReader
 from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.tracks import ScanInput, View
@@ -21,6 +19,8 @@ from fieldcam.types import TAG_SIZE_MM, DetectionRef, Expectation, StereoPair
 from fieldcam.types.aiming import RingSource
 from fieldcam.types.images import split_frame
 from fieldcam.types.scans import FruitletList
+from fieldcam.ui.demo.block import VISITS
+from fieldcam.ui.demo.truth import TrueFruitlet, TruePass, TrueWalk, load_truth
 from fieldcam.vision.calibration.rectification import CalibratedCamera, load_calibrated_camera
 from fieldcam.vision.live_rings import LiveFrame, RingFollower
 from fieldcam.vision.previews import PreviewSequence

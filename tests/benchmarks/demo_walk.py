@@ -23,12 +23,12 @@ from benchmarks.figures import Figure, Outcome, Run
 from benchmarks.workloads import ANSWER, KEY, log_events, use_sixel
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.demo.block import VISITS
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
-from fieldcam.tui.runner import run_app
 from fieldcam.types import DataKind, Preview, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult
+from fieldcam.ui.demo.block import VISITS
+from fieldcam.ui.tui.runner import run_app
 from fieldcam.worker.previews import PreviewProcess
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.live_walk import LiveWalk

@@ -23,9 +23,9 @@ from benchmarks.checkouts import CURRENT
 from benchmarks.demo_walk import PATIENCE_S, Log, read_log, read_terminal
 from benchmarks.figures import Figure, Run
 from benchmarks.workloads import log_events
-from fieldcam.demo.app import DemoApp, DemoRun, run_demo
-from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.web.addresses import LOOPBACK, ListenAddress
+from fieldcam.ui.demo.app import DemoApp, DemoRun, run_demo
+from fieldcam.ui.tui.screens.walk_screen import WalkScreen
+from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 
 FRAMES = Figure("frames that do not reach the page", "%", limit=10)
 SURPLUS = Figure("frames that the page got beyond those shown", "", limit=0)

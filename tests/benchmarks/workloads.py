@@ -18,14 +18,14 @@ from PIL import Image
 from textual.events import Key
 
 import fieldcam
-from fieldcam.demo.app import DemoApp, DemoRun, run_demo
-from fieldcam.demo.block import CALIBRATION
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.storage.store.tables import update_tables
-from fieldcam.tui.screens.base import FullScreen
-from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
+from fieldcam.ui.demo.app import DemoApp, DemoRun, run_demo
+from fieldcam.ui.demo.block import CALIBRATION
+from fieldcam.ui.tui.screens.base import FullScreen
+from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.workflows.walk import messages
 
 KEY, ANSWER = "~", "Pressed"

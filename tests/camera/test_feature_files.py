@@ -16,8 +16,8 @@ from fieldcam._util.limits import FEATURES
 from fieldcam.camera.genapi.feature_file import load_feature_file
 from fieldcam.camera.genapi.listing import list_current, list_declared
 from fieldcam.camera.genapi.node_map import NodeMap
-from fieldcam.cli import main
 from fieldcam.errors import ExitCode, FeatureAccessError, FeatureFileError, FieldcamError
+from fieldcam.ui.cli import main
 
 FOREIGN = Path(__file__).parents[1] / "samples"
 CAMERA_XML = FOREIGN / "camera_xml"

@@ -8,8 +8,8 @@ from support.genicam import node_map, register
 
 from fieldcam._util.subprocesses import Subprocess
 from fieldcam.camera.genapi import library
-from fieldcam.cli import doctor
 from fieldcam.errors import GenicamLibraryError
+from fieldcam.ui.cli import doctor
 
 pytest.importorskip("genicam")
 

@@ -35,9 +35,9 @@ from fieldcam.camera.gps import (
     gpsd_fixes,
     nmea_fixes,
 )
-from fieldcam.cli.doctor import Health, check_gps
 from fieldcam.errors import GpsError
 from fieldcam.types import GeoPoint, Position
+from fieldcam.ui.cli.doctor import Health, check_gps
 
 FAR = GeoPoint(42.29, -72.36)
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.0, str(n)) for n, at in enumerate(TRACK)]

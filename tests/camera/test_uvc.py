@@ -31,7 +31,6 @@ from support.walks.stored import save
 
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.discovery import check_camera_present
-from fieldcam.cli import main
 from fieldcam.errors import (
     CameraBusyError,
     CameraPermissionError,
@@ -44,6 +43,7 @@ from fieldcam.storage.formats.images import decode_capture, decode_stored
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
+from fieldcam.ui.cli import main
 from fieldcam.vision.calibration.rectification import demosaic_pair
 
 pytestmark = pytest.mark.integration

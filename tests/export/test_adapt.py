@@ -18,12 +18,12 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SHARP_MM
 from export.train import adapt
 from export.train.segmentation_trainer import Schedule
-from fieldcam.cli.main import main as fieldcam
 from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.journal.events import Kept, Struck
 from fieldcam.storage.store.store import open_read_only, open_store
+from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from fieldcam.vision.model_registry import (

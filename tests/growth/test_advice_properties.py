@@ -16,11 +16,11 @@ from support.factories.messy_blocks import Problem, format_table, simulate_block
 from support.factories.sources import SOURCES
 
 import fieldcam
-from fieldcam.cli.growth_text import format_growth
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Question
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.types import SizeSource
+from fieldcam.ui.cli.growth_text import format_growth
 
 pytestmark = pytest.mark.integration
 SIZES = st.integers(10, 300).map(lambda tenths: str(tenths / 10))

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 from sample_records import made_block, made_fruitlet, on
 
-from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.assumptions import Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, compute_forecast
@@ -16,6 +15,7 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, ClusterCount, Presence, SizeSource
+from fieldcam.ui.cli.growth_text import format_growth
 
 CLUSTERS, LISTED = 60, 4
 PLAN = CropPlan(CLUSTERS, 50)

@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 from sample_records import made_block, made_fruitlet
 
-from fieldcam.cli.growth_text import format_gauge, format_growth
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.report import compute_growth_report
@@ -19,7 +18,8 @@ from fieldcam.report.summary import (
     WarningSummary,
     summarize_forecast,
 )
-from fieldcam.tui.text import growth as screen
+from fieldcam.ui.cli.growth_text import format_gauge, format_growth
+from fieldcam.ui.tui.text import growth as screen
 
 
 @pytest.fixture(scope="module")

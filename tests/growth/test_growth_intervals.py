@@ -9,7 +9,6 @@ from support.factories.blocks import Measuring, day_date, get_reference, measure
 from support.html import extract_page_text
 
 from export.simulator.plan import BlockPlan
-from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.bootstrap import interval90
 from fieldcam.growth.crop import CropPlan
@@ -20,8 +19,9 @@ from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.summary import summarize_forecast
-from fieldcam.tui.text.growth import list_figures
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.ui.cli.growth_text import format_growth
+from fieldcam.ui.tui.text.growth import list_figures
 
 
 @pytest.mark.integration

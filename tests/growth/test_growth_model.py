@@ -17,7 +17,6 @@ from support.factories.blocks import (
 )
 
 from export.simulator.plan import BlockPlan
-from fieldcam.cli.growth_text import format_growth
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, trunk_cm2
 from fieldcam.growth.forecast import (
@@ -35,6 +34,7 @@ from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import basis_lines
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
+from fieldcam.ui.cli.growth_text import format_growth
 
 
 def state_of(found: Forecast, name: str) -> FruitletState:

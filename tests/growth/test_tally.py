@@ -14,7 +14,6 @@ from support.factories.blocks import Measuring, measured_block
 from support.factories.list_errors import DAYLIGHT
 
 from export.simulator.plan import BlockPlan
-from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.recommendation import RecommendationCode
@@ -33,6 +32,7 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.ui.cli.growth_text import format_growth
 
 CLUSTERS = 40
 PLAN = CropPlan(CLUSTERS, 50)

@@ -35,9 +35,9 @@ from fieldcam.season.commands.fruitlets import Pick
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.tui.list_check import Control
 from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import
 from fieldcam.workflows.walk import messages

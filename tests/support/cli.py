@@ -2,8 +2,8 @@
 
 import pytest
 
-from fieldcam.cli import main
 from fieldcam.errors import ExitCode
+from fieldcam.ui.cli import main
 
 WIDTH, HEIGHT = 640, 480
 CAMERA_INFO = """\

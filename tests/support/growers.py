@@ -15,10 +15,10 @@ from textual.widgets import Input
 
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.storage.store.store import open_store
-from fieldcam.tui.app import FieldcamApp
-from fieldcam.tui.start_options import StartOptions
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
+from fieldcam.ui.tui.app import FieldcamApp
+from fieldcam.ui.tui.start_options import StartOptions
 from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig
 from fieldcam.workflows.walk.messages import Listener
 from fieldcam.workflows.walk.setup import WalkSetup

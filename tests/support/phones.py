@@ -12,10 +12,10 @@ import av
 import cv2
 import numpy as np
 
-from fieldcam.cli import main
-from fieldcam.demo.block import VISITS
-from fieldcam.demo.truth import load_truth
 from fieldcam.types import TAG_SIZE_MM, ImageU8
+from fieldcam.ui.cli import main
+from fieldcam.ui.demo.block import VISITS
+from fieldcam.ui.demo.truth import load_truth
 from fieldcam.vision.tags import detect_tags
 from support.recordings import FRAMES_PER_PASS, FRAMES_PER_S, LOOP, paint_tag, read_frames
 

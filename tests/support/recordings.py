@@ -13,10 +13,10 @@ from typing import Any, NoReturn
 import cv2
 import numpy as np
 
-from fieldcam.cli import main
-from fieldcam.demo.block import VISITS
 from fieldcam.types import TAG_SIZE_MM, ImageU8, WalkRoute
 from fieldcam.types.videos import VideoContents, VideoInfo
+from fieldcam.ui.cli import main
+from fieldcam.ui.demo.block import VISITS
 from fieldcam.vision.tags import detect_tags, render_tag_cells
 from fieldcam.workflows.importing.cache import open_cache
 from fieldcam.workflows.importing.view_selection import Decoder, PassExtractor

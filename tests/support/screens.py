@@ -22,12 +22,12 @@ from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
 from fieldcam.season.commands.state import WalkState
-from fieldcam.tui.app import FieldcamApp
-from fieldcam.tui.appearance import Appearance
-from fieldcam.tui.base_app import DEFAULT_APPEARANCE
-from fieldcam.tui.sound import Tune
-from fieldcam.tui.widgets import basic
-from fieldcam.tui.widgets.pictures import Drawn, Picture
+from fieldcam.ui.tui.app import FieldcamApp
+from fieldcam.ui.tui.appearance import Appearance
+from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE
+from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.tui.widgets import basic
+from fieldcam.ui.tui.widgets.pictures import Drawn, Picture
 from fieldcam.workflows.walk.messages import Changed, Listener, Message
 from fieldcam.workflows.walk.setup import WalkSetup
 from support.factories.states import StubWalk

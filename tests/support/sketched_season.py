@@ -9,7 +9,6 @@ import numpy as np
 
 from export.simulator.capture import FIRST_DAY, get_calibration
 from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
-from fieldcam.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.growth.rates import NOISE
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.scan_progress import to_pixel
@@ -41,6 +40,7 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.serialization import parse_result
+from fieldcam.ui.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from support.sketched_captures import (
     ClusterSketch,

@@ -6,7 +6,7 @@ from contextlib import redirect_stdout
 from pathlib import Path
 from textwrap import indent
 
-from fieldcam.cli import main
+from fieldcam.ui.cli import main
 
 TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial.md"
 OUTPUT = re.compile(r"(<!-- generated: (\w+) -->\n\n)(?:    .*\n|\n(?=    ))*")

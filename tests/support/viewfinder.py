@@ -10,7 +10,7 @@ from aiohttp import ClientSession, ClientWebSocketResponse, CookieJar, WSMsgType
 from playwright.async_api import Page, async_playwright
 from yarl import URL
 
-from fieldcam.web.protocol import PageContent
+from fieldcam.ui.web.protocol import PageContent
 from support.prerequisites import skip_unless_required
 
 PATIENCE_S = 60.0

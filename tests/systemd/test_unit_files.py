@@ -16,9 +16,9 @@ from fieldcam._util.systemd import (
     install_units,
     load_unit_files,
 )
-from fieldcam.cli import main
-from fieldcam.cli.commands import build_commands
 from fieldcam.errors import ExitCode
+from fieldcam.ui.cli import main
+from fieldcam.ui.cli.commands import build_commands
 
 Capture = pytest.CaptureFixture[str]
 MAX_EXPOSURE = 1.6

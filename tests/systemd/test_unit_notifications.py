@@ -15,8 +15,8 @@ from fieldcam._util.systemd import (
     pop_unit_messages,
     save_unit_message,
 )
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
+from fieldcam.ui.cli.main import main
 
 AT = datetime(2026, 5, 21, 21, 4)
 
@@ -56,7 +56,7 @@ def test_latest_notification_of_each_unit_is_shown_once(
 @pytest.mark.integration
 def test_screen_shows_notification(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setattr("fieldcam.tui.app.UNITS_EVERY_S", 0.01)
+    monkeypatch.setattr("fieldcam.ui.tui.app.UNITS_EVERY_S", 0.01)
 
     async def run() -> str:
         driven = AppDriver()

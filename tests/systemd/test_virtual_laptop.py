@@ -15,8 +15,8 @@ import pytest
 from support.laptop_disk import CLONE, FOLDER, build_disk, find_unsupported_reason
 from support.virtual_laptop import VirtualLaptop, copy_disk
 
-from fieldcam.cli import main
 from fieldcam.errors import ExitCode
+from fieldcam.ui.cli import main
 
 pytestmark = [pytest.mark.laptop, pytest.mark.timeout(4 * 3600)]
 

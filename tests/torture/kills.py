@@ -20,13 +20,13 @@ from support.factories.results import CAMERA
 from support.processes import children
 from support.terminals import Terminal
 
-from fieldcam.cli.launcher import launch
 from fieldcam.errors import SignalInterrupt, UiKilledError
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store, open_read_only
-from fieldcam.tui.runner import run_app
 from fieldcam.types import EntryId
 from fieldcam.types.state import WorkerConfig, WorkerLimits
+from fieldcam.ui.cli.launcher import launch
+from fieldcam.ui.tui.runner import run_app
 from fieldcam.worker.supervisor import Supervisor
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import Listener, Message

@@ -18,13 +18,13 @@ import fieldcam
 from fieldcam._util import system
 from fieldcam._util.atomic import write_durably, write_folder_durably, write_target
 from fieldcam._util.limits import MIB, FileLimits, read_in_subprocess
-from fieldcam.cli import main
 from fieldcam.errors import ExitCode, InputError, StorageError
 from fieldcam.storage.store.folder import FolderLock, open_data_folder
 from fieldcam.storage.store.store import open_store
 from fieldcam.storage.sync.remotes import normalize_address, open_remote
 from fieldcam.storage.sync.transport import FolderTransport
 from fieldcam.types import DataKind
+from fieldcam.ui.cli import main
 
 NOT_FOR_EVERYONE = (
     "__main__",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.demo.block import CALIBRATION
+from fieldcam.ui.demo.block import CALIBRATION
 from fieldcam.vision.provider_selection import MAX_SIZE_DIFFERENCE_MM
 from fieldcam.vision.providers import CPU, PROVIDERS_VARIABLE
 

@@ -11,9 +11,9 @@ import pytest
 from support.factories.results import made_fruitlet
 
 from fieldcam._util.subprocesses import SubprocessExitedError
-from fieldcam.cli import main
 from fieldcam.errors import InputError
 from fieldcam.types.serialization import dump_json, parse_result
+from fieldcam.ui.cli import main
 from fieldcam.vision import provider_selection, stereo
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.onnx_session import Arrays, OnnxModel

@@ -11,8 +11,8 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 
-from fieldcam.cli.common import load_verified_models, open_raft
 from fieldcam.types import BoolMask, FloatMap, ImageU8, Matcher, StereoPair
+from fieldcam.ui.cli.common import load_verified_models, open_raft
 from fieldcam.vision.stereo import SgbmMatcher, StereoMatcher, match_whole
 
 BOUND = 64

@@ -6,8 +6,8 @@ from support.recordings import read_frames
 from support.synthetic_tags import tag_cells
 
 import fieldcam
-from fieldcam.demo.block import CALIBRATION
 from fieldcam.types import ImageU8, ReasonCode
+from fieldcam.ui.demo.block import CALIBRATION
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("own_folders")]
 

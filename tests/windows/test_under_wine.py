@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from support import wine
 
-from fieldcam.cli import main
-from fieldcam.demo.block import VISITS
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
+from fieldcam.ui.cli import main
+from fieldcam.ui.demo.block import VISITS
 
 pytestmark = pytest.mark.windows
 Capture = pytest.CaptureFixture[str]

@@ -40,9 +40,9 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Missing
 from fieldcam.storage.journal.legacy import Decided
 from fieldcam.tracking.tracks import build_block_record
-from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Action, Answer, Presence, ScanState
 from fieldcam.types.scans import ScanOutcome
+from fieldcam.ui.tui.text.walk import build_band
 
 SIZES_MM = 9.0, 8.0, 7.5, 8.5
 CLUSTER = tuple(Fruit(tuple(RING[k]), size_mm, 0.7) for k, size_mm in enumerate(SIZES_MM))

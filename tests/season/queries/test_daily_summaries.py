@@ -23,8 +23,8 @@ from fieldcam.storage.journal.events import (
     Undone,
 )
 from fieldcam.storage.store.folder import DiskSpace
-from fieldcam.tui.text.history import format_correction
 from fieldcam.types import SavedCapture
+from fieldcam.ui.tui.text.history import format_correction
 from fieldcam.workflows.walk.device_status import load_device_status
 
 

@@ -12,7 +12,7 @@ from fieldcam.errors import ExitCode, InputError
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.storage.store.store import Store
-from fieldcam.tui.dialogs import answers
+from fieldcam.ui.tui.dialogs import answers
 from fieldcam.workflows.walk.setup import WalkSetup
 
 NFC, NFD = "S\u00fcdhang 2", "Su\u0308dhang 2"

@@ -72,7 +72,7 @@ def test_old_demo_folder_is_set_aside(
     tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "data"))
-    monkeypatch.setattr("fieldcam.demo.headless.write_season", lambda *_: None)
+    monkeypatch.setattr("fieldcam.ui.demo.headless.write_season", lambda *_: None)
     write_old_folder(tmp_path / "data-demo-season", has_marker=True)
     assert run(capsys, "demo", "--season", "--headless")[0] == 0
     assert [each.name for each in tmp_path.glob("data*")] == ["data-demo-season-old"]

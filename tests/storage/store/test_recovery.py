@@ -278,7 +278,7 @@ def test_recover_asks_before_writing(
     before, terminal = read_files(folder), StringIO(answer)
     monkeypatch.setattr(terminal, "isatty", lambda: True)
     monkeypatch.setattr("sys.stdin", terminal)
-    monkeypatch.setattr("fieldcam.cli.maintenance._analyze_pending", lambda path: ())
+    monkeypatch.setattr("fieldcam.ui.cli.maintenance._analyze_pending", lambda path: ())
     code, _, err = run(capsys, "--data", folder, "recover", *options)
     assert code == ExitCode.OK and ("is corrupted" in err) is not bool(options)
     assert (read_files(folder) != before) is recovers

@@ -8,12 +8,12 @@ import pytest
 
 from fieldcam.camera.rig.settings import settings_paths
 from fieldcam.camera.usb3vision.devices import get_cache_folder
-from fieldcam.cli.doctor import Health, check_data_folder
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, InputError, StorageError
 from fieldcam.storage.store.folder import find_data_path, open_data_folder, resolve_data_path
-from fieldcam.tui.dialogs import answers
 from fieldcam.types import DataKind
+from fieldcam.ui.cli.doctor import Health, check_data_folder
+from fieldcam.ui.cli.main import main
+from fieldcam.ui.tui.dialogs import answers
 
 Capture = pytest.CaptureFixture[str]
 NO_FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME")
@@ -95,7 +95,7 @@ def test_no_user_directory_still_logs_internal_error(
     def fail(data: Path | None) -> None:
         raise ZeroDivisionError
 
-    monkeypatch.setattr("fieldcam.cli.models.find_models", fail)
+    monkeypatch.setattr("fieldcam.ui.cli.models.find_models", fail)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     assert main(["models", "list"]) == ExitCode.INTERNAL
     assert "ZeroDivisionError" in (tmp_path / "fieldcam.log").read_text()

@@ -18,11 +18,11 @@ from support.walks.stored import (
     tamper,
 )
 
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.storage.store.folder import DATABASE_NAME, LOG_NAME, MARKER_NAME
 from fieldcam.storage.store.recovery import verify_folder
 from fieldcam.storage.store.store import open_read_only
+from fieldcam.ui.cli.main import main
 
 Capture = pytest.CaptureFixture[str]
 

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.cli import doctor
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.storage.store.connection import check_disk, translate_sqlite_errors
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
+from fieldcam.ui.cli import doctor
+from fieldcam.ui.cli.main import main
 
 
 class CardConnection(sqlite3.Connection):

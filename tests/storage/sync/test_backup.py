@@ -7,8 +7,8 @@ import pytest
 from support.sync import Laptop, content, images
 from support.walks.stored import tamper
 
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
+from fieldcam.ui.cli.main import main
 
 Capture = pytest.CaptureFixture[str]
 

@@ -11,7 +11,6 @@ from support.read_only_folders import read_only
 from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
 from support.walks.stored import StoredWalk, delete_database
 
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.storage.journal.events import Calipered
 from fieldcam.storage.store.recovery import verify_folder
@@ -20,6 +19,7 @@ from fieldcam.storage.sync.layout import ReceiptName
 from fieldcam.storage.sync.office import list_device_statuses
 from fieldcam.storage.sync.pull import NOT_ADMITTED, RETIRED
 from fieldcam.storage.sync.state import Receipt, dump_receipt, trust_office
+from fieldcam.ui.cli.main import main
 
 pytestmark = pytest.mark.integration
 

@@ -13,7 +13,6 @@ from support.walks.grown import grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk, delete_database, raw_pair, save
 
 from fieldcam._util.system import identify_disk
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.queries.forecast import forecast_block
@@ -27,6 +26,7 @@ from fieldcam.storage.sync.office import list_device_statuses
 from fieldcam.storage.sync.pull import NOT_ADMITTED
 from fieldcam.storage.sync.state import trust_office
 from fieldcam.types import DataKind
+from fieldcam.ui.cli.main import main
 
 
 @pytest.fixture(autouse=True)

@@ -11,13 +11,13 @@ from support.sync import Laptop, Office, images
 from support.walks.stored import StoredWalk
 
 from fieldcam._util.atomic import copy_durably
-from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, RemoteUnreachableError
 from fieldcam.storage.sync.office import list_device_statuses
 from fieldcam.storage.sync.pull import NO_FILE
 from fieldcam.storage.sync.push import push_folder
 from fieldcam.storage.sync.remotes import open_remote
 from fieldcam.storage.sync.state import load_all_states
+from fieldcam.ui.cli.main import main
 
 pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]

@@ -12,9 +12,9 @@ import msgspec
 import pytest
 from support.sync import Laptop, Office, content, images
 
-from fieldcam.cli.main import main
 from fieldcam.errors import InputError
 from fieldcam.storage.store.signing import SignedEntry
+from fieldcam.ui.cli.main import main
 
 pytestmark = pytest.mark.integration
 

@@ -11,9 +11,9 @@ from support.phones import BADLY_FILMED, Frames, list_true_sizes_mm, read_loop
 from support.recordings import paint_tag, read_frames, write_video
 
 import fieldcam
-from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.types import ReasonCode
+from fieldcam.ui.demo.block import CALIBRATION, VISITS
 from fieldcam.vision.tags import detect_tags
 
 pytestmark = pytest.mark.integration

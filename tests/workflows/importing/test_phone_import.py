@@ -14,7 +14,6 @@ from support.phones import BLOCK, PhoneSeason, encode, list_true_sizes_mm, read_
 from support.recordings import read_frames
 from support.sync import Laptop, content, give_each_folder_its_disk
 
-from fieldcam.demo.block import DAYS
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.blocks import import_route
@@ -25,8 +24,9 @@ from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tui.list_check import Control
 from fieldcam.types import TAG_SIZE_MM, DataKind, PlannedRoute, PlannedStop, Presence, Setting
+from fieldcam.ui.demo.block import DAYS
+from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.importing.run import NOT_FILMED
 
 pytestmark = pytest.mark.integration

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from support.cli import Capture, run
 
-from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import CalibrationError, ExitCode
+from fieldcam.ui.demo.block import CALIBRATION, VISITS
 from fieldcam.vision.calibration.formats.readers import load_rectified
 from fieldcam.vision.tags import detect_tags
 

@@ -27,8 +27,6 @@ from support.recordings import (
 from fieldcam.camera import recording
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.cli import main
-from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.storage.journal.events import BlockCreated
@@ -46,6 +44,8 @@ from fieldcam.types import (
 )
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.types.serialization import EncodedResult
+from fieldcam.ui.cli import main
+from fieldcam.ui.demo.block import CALIBRATION, VISITS
 from fieldcam.workflows.importing import run
 from fieldcam.workflows.importing.files import Video, check_stereo_frames, find_files
 from fieldcam.workflows.importing.requests import HoldCode, ImportReport, ImportRequest, Outcome

@@ -181,7 +181,7 @@ def farm(tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> It
         made = Farm(store, visit, capsys, right, wrong)
         monkeypatch.setattr("fieldcam.worker.batch.local_pool", open_pool)
         monkeypatch.setattr("fieldcam.worker.analyzer.VisionBackend.measure_at", made.measure_at)
-        monkeypatch.setattr("fieldcam.cli.reprocess.load_verified_models", lambda *_: MODELS)
+        monkeypatch.setattr("fieldcam.ui.cli.reprocess.load_verified_models", lambda *_: MODELS)
         yield made
 
 

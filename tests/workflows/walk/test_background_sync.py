@@ -15,8 +15,8 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.storage.store.folder import DataFolder
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.storage.sync.push import PushProgress
-from fieldcam.tui.text.notices import to_notice
 from fieldcam.types import DataKind
+from fieldcam.ui.tui.text.notices import to_notice
 from fieldcam.workflows.walk.background import BackgroundSync, SyncSummary, summarize_sync
 from fieldcam.workflows.walk.messages import Done, SyncEnded, SyncOutcome, SyncResult
 

@@ -13,10 +13,10 @@ from support.requests import SHOOT, START_PREVIEW, do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam._util.limits import CALIBRATION
-from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.types.state import CameraState
+from fieldcam.ui.cli.doctor import Health, check_calibration
 from fieldcam.vision.calibration.history import get_next_calibration_path
 from fieldcam.workflows.walk.messages import CameraReady, Previewed, Saved
 

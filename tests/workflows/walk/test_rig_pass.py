@@ -13,8 +13,6 @@ from support.recordings import FRAMES_PER_PASS, FRAMES_PER_S, read_frames
 from support.walks.live import EventRecorder
 
 from fieldcam.camera.rig.device import UsbStereoRig
-from fieldcam.demo.block import CALIBRATION, VISITS
-from fieldcam.demo.truth import load_truth
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.season.queries.calibration import store_fixed_calibration
 from fieldcam.storage.journal.events import BlockCreated
@@ -22,6 +20,8 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, Preview
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.types.state import WorkerConfig
+from fieldcam.ui.demo.block import CALIBRATION, VISITS
+from fieldcam.ui.demo.truth import load_truth
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.live_walk import WalkConfig
 

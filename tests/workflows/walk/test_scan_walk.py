@@ -34,8 +34,6 @@ from fieldcam.season.commands.subject import TOO_LATE, CommandSubject, run_if_cu
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.storage.store.folder import DiskSpace
-from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.walk import build_band
 from fieldcam.types import (
     Action,
     AnalysisResult,
@@ -48,6 +46,8 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.scans import MAX_VIEWS, MOVES, PASS_VIEWS, FruitletList, NextStep
+from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.tui.text.walk import build_band
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
     Changed,

@@ -12,7 +12,6 @@ from support.factories.evidence import evidence, in_right, judged, make_tag
 from support.factories.results import CAMERA, make_analysis_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.cli.common import resolve_tag_size
 from fieldcam.storage.journal.events import BlockCreated, SettingChanged
 from fieldcam.storage.store.store import Store, open_read_only
 from fieldcam.types import (
@@ -25,6 +24,7 @@ from fieldcam.types import (
     StereoPair,
 )
 from fieldcam.types.state import WorkerConfig
+from fieldcam.ui.cli.common import resolve_tag_size
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
 from fieldcam.workflows.walk.live_walk import WalkConfig

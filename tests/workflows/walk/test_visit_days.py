@@ -17,7 +17,7 @@ from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import Calipered
 from fieldcam.storage.store.store import Store
-from fieldcam.tui.text.setup import format_visit
+from fieldcam.ui.tui.text.setup import format_visit
 from fieldcam.workflows.walk.setup import WalkSetup
 
 WRONG, RIGHT = date(2000, 1, 1), FIRST_DAY + timedelta(days=LATER_DAYS)

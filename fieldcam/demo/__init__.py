@@ -1,1 +1,0 @@
-"""The demo: a recorded walk and a sample block. Only the command line knows about this package."""

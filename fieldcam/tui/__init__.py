@@ -1,1 +1,0 @@
-"""The terminal user interface. Only this package imports Textual."""

@@ -1,0 +1,372 @@
+"""`fieldcam calibrate`: calibrating the camera from images of a board."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Literal
+
+from cyclopts import Parameter
+
+from fieldcam._util.command_line import Json, PositiveCount, Switch, parse_with
+from fieldcam._util.text import format_table
+from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, InputError
+from fieldcam.types.plausibility import BOARD_SQUARE_MM
+from fieldcam.ui.cli.console import emit_either, narrate, show_progress
+from fieldcam.ui.cli.options import DataFolder, PaperSize, parse_plausible
+from fieldcam.ui.cli.print_tags import PRINT_HINT
+
+if TYPE_CHECKING:
+    from fieldcam.camera.interface import StereoCamera
+    from fieldcam.storage.formats.capture_folders import PairFolder
+    from fieldcam.vision.calibration.boards import Board
+    from fieldcam.vision.calibration.procedure import BoardPair, CalibrationResult
+
+CAPTURE_TIMEOUT_S = 5.0
+OWN_SQUARES, OWN_SQUARE_MM = (9, 6), 20.0
+"""The board that `--print-board` makes by default."""
+SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
+MEASURE_HINT = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
+COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
+
+
+def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> None:
+    """Capture board pairs into a new or empty folder, guiding the user until there are enough.
+
+    Each pair is written before the next is taken, so an interruption loses nothing. The camera is
+    configured by the data folder's camera.toml, and its DeviceError is passed on.
+    """
+    from fieldcam.camera.discovery import open_camera
+
+    _check_empty(folder)
+    with open_camera(data) as camera:
+        # Created only now, so that a missing camera leaves no empty folder.
+        _create_folder(folder)
+        narrate(
+            f"Saving images to {folder}. Press Ctrl+C to stop. You can then run `fieldcam"
+            f" calibrate {folder}` to use them."
+        )
+        _capture_until_done(camera, folder, board, enough)
+
+
+def _check_empty(folder: Path) -> None:
+    """Raise InputError if the folder has contents, or StorageError if it is unreadable."""
+    from fieldcam._util.atomic import to_storage_error
+
+    try:
+        if folder.exists() and any(folder.iterdir()):
+            raise InputError(f"{folder} is not empty.", "Choose a new folder for the images.")
+    except OSError as error:
+        raise to_storage_error(folder, error) from error
+
+
+def _create_folder(folder: Path) -> None:
+    """Create a folder, converting an OSError to StorageError."""
+    from fieldcam._util.atomic import make_folder, to_storage_error
+
+    try:
+        make_folder(folder)
+    except OSError as error:
+        raise to_storage_error(folder, error) from error
+
+
+def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
+    """Capture and save calibration board images until the coverage guide has enough."""
+    from fieldcam.vision.calibration.coverage import BoardGuide
+    from fieldcam.vision.calibration.procedure import BoardSizeCheck, FailedDetection, detect_board
+
+    size_check = BoardSizeCheck(board)
+    guide: BoardGuide | None = None
+    while guide is None or not guide.done:
+        try:
+            pair = _capture_pair(camera, f"{1 if guide is None else guide.kept + 1:03d}")
+        except (CaptureTimeoutError, IncompleteFrameError) as error:
+            narrate(error.message)
+            continue
+        guide = guide or BoardGuide(pair.size_px, enough)
+        size_check.add(pair.left)
+        found = detect_board(board, pair)
+        if isinstance(found, FailedDetection):
+            narrate(f"{found.reason[:1].upper()}{found.reason[1:]}. {guide.instruction}")
+            continue
+        advice = guide.consider(found)
+        if advice.keep:
+            _save_pair(folder, pair, camera.serials)
+        narrate(advice.text)
+
+
+def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
+    from fieldcam.storage.formats.images import decode_capture
+    from fieldcam.vision.calibration.procedure import BoardPair
+    from fieldcam.vision.calibration.rectification import demosaic_pair
+
+    pair = demosaic_pair(decode_capture(camera.capture(CAPTURE_TIMEOUT_S)))
+    return BoardPair(name, pair.left, pair.right)
+
+
+def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
+    """Write a pair as two PNG files, plus the camera serial numbers if not yet saved."""
+    from fieldcam._util.atomic import write_durably
+    from fieldcam.storage.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
+    from fieldcam.storage.formats.images import encode_png
+
+    if not (rig_file := folder / SERIALS_FILE_NAME).exists():
+        write_durably(rig_file, encode_rig_serials(serials))
+    for side, image in (("left", pair.left), ("right", pair.right)):
+        write_durably(folder / f"{pair.name}_{side}.png", encode_png(image))
+
+
+def parse_squares(text: str) -> tuple[int, int]:
+    """Parse the numbers of columns and rows, such as 9x6."""
+    match = SQUARES.fullmatch(text)
+    if match is None:
+        raise ValueError(f"{text!r} is not a number of squares such as 9x6")
+    return int(match[1]), int(match[2])
+
+
+def calibrate_camera(
+    path: Path | None = None,
+    /,
+    *,
+    side_by_side: Switch = False,
+    board: Literal["checkerboard", "charuco"] = "checkerboard",
+    squares: Annotated[
+        tuple[int, int], parse_with(parse_squares, "CxR"), Parameter(show_default="9x6")
+    ] = OWN_SQUARES,
+    square_mm: Annotated[float | None, parse_plausible(BOARD_SQUARE_MM, "MM")] = None,
+    out: Path | None = None,
+    camera: Switch = False,
+    views: PositiveCount = 20,
+    print_board: Path | None = None,
+    paper: PaperSize = "a4",
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Calibrate the camera from images of a board.
+
+    Args:
+        path: A folder of `N_left.png` and `N_right.png` pairs, or one with left and right
+            subfolders; or a calibration file or folder to install, such as a ZED's `SN*.conf`.
+        side_by_side: Each image in the folder holds both sides.
+        board: The board's pattern.
+        squares: The columns and rows of squares, not corners.
+        square_mm: The measured side of a printed square. It is 20 for the default board, and
+            required for any other.
+        out: A new folder for the result (default: the data folder, where the app uses it).
+        camera: Capture the pairs into PATH with the camera before calibrating.
+        views: The number of pairs to capture.
+        print_board: Write the board to this PDF file for printing, without calibrating.
+    """
+    from fieldcam.storage.formats.capture_folders import read_pair_folder, read_rig_serials
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.vision.calibration.boards import Board, BoardKind
+    from fieldcam.vision.calibration.procedure import calibrate, detect_boards
+
+    columns, rows = squares
+    pattern = Board(BoardKind(board), columns, rows, square_mm or OWN_SQUARE_MM)
+    if print_board is not None:
+        _print_board(pattern, print_board, paper, as_json)
+        return
+    if path is None:
+        raise InputError(
+            "No folder of image pairs was specified.", "See `fieldcam calibrate --help`."
+        )
+    if not (path.exists() or camera):
+        raise InputError(
+            f"{path} does not exist.", "Specify a folder of image pairs or a calibration file."
+        )
+    if out is not None:
+        _check_new(out)
+    if not camera and _is_calibration(path):
+        _install_file(path, out, data, as_json)
+        return
+    if square_mm is None and sorted(squares) != sorted(OWN_SQUARES):
+        raise InputError(
+            "The size of this board's squares is unknown, and every diameter depends on it.",
+            "Measure across several squares, and give the side of one with --square-mm.",
+        )
+    if camera:
+        capture_board_pairs(path, pattern, views, resolve_data_path(data))
+    # Captured pairs are saved as two files, even if the camera sends them side by side.
+    found = read_pair_folder(path, side_by_side=side_by_side and not camera)
+    serials = read_rig_serials(path)
+    for problem in found.problems:
+        narrate(problem.text)
+    target = out or _get_default_output(data)
+    pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
+    is_one_device = side_by_side or (serials is not None and serials[0] == serials[1])
+    result = calibrate(pattern, detect_boards(pattern, pairs), any_order=is_one_device)
+    _write_calibration(target, result, serials)
+    if out is None:
+        narrate("The app will use this calibration from now on.")
+    _print_result(result, target, as_json)
+    if square_mm is None:  # The images cannot tell our board from a larger one of the same pattern.
+        narrate(
+            f"Warning: This assumes squares of {OWN_SQUARE_MM:g} mm, and every diameter depends on"
+            " that. Measure yours. If they differ, calibrate again with --square-mm."
+        )
+
+
+def _is_calibration(path: Path) -> bool:
+    """Return whether a path is a file, or a folder that has calibration files but no images."""
+    from fieldcam.storage.formats.capture_folders import IMAGE_SUFFIXES
+    from fieldcam.vision.calibration.formats.tarball import STEMS, SUFFIXES
+
+    if path.is_file():
+        return True
+    has_files = any((path / f"{stem}{suffix}").is_file() for stem in STEMS for suffix in SUFFIXES)
+    images = (file for file in path.rglob("*") if file.suffix.lower() in IMAGE_SUFFIXES)
+    return has_files and all(image.name == COVERAGE_NAME for image in images)
+
+
+def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> None:
+    """Write the calibration board as a PDF to the `--print-board` path."""
+    from fieldcam._util.atomic import check_new_target, write_target
+    from fieldcam.report.documents.calibration import board_report
+    from fieldcam.report.printables import Paper, encode_pdf, make_board_sheet
+
+    check_new_target(out, ".pdf", "the board is written as PDF")
+    paper = Paper[paper_name.upper()]
+    write_target(out, encode_pdf([make_board_sheet(board, paper)], paper))
+    file = {"file": str(out), "paper": paper_name}
+    size = f"{board.columns}x{board.rows} squares of {board.square_mm:g} mm"
+    lines = (f"{out}: {board.kind}, {size}.", PRINT_HINT, MEASURE_HINT)
+    emit_either(as_json, {**file, "board": board_report(board)}, lines)
+
+
+def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool) -> None:
+    """Convert an existing calibration for the attached camera's resolution, and install it."""
+    from fieldcam._util.atomic import write_folder_durably
+    from fieldcam.camera.discovery import find_full_resolution
+    from fieldcam.storage.store.folder import find_data_path
+    from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
+    from fieldcam.vision.calibration.formats.readers import load_raw_camera
+    from fieldcam.vision.calibration.formats.sources import read_serials
+    from fieldcam.vision.calibration.procedure import format_calibration_files
+    from fieldcam.vision.calibration.rig import StereoRig, format_rectified_calibration
+
+    attached = None if out else find_full_resolution(find_data_path(data))
+    found, warnings = load_raw_camera(path, attached)
+    if isinstance(found, StereoRig):
+        camera = found.rectified
+        files = format_calibration_files(found, read_serials(path))
+    else:
+        camera = found
+        files = {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
+    target = out or _get_default_output(data)
+    write_folder_durably(target, files)
+    if out is None:
+        narrate("The app will use this calibration from now on.")
+    lines = (
+        f"Baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px, images of"
+        f" {camera.width_px} x {camera.height_px} px.",
+        f"Working range: {camera.working_range.label}.",
+        *(f"Warning: {warning}" for warning in warnings),
+        f"Wrote {target}. Test it with `fieldcam check-accuracy`.",
+    )
+    document = {"out": str(target), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
+    details = {"rectified": {"focal_px": camera.focal_px}, "warnings": warnings}
+    emit_either(as_json, document | details, lines)
+
+
+def _check_new(out: Path) -> None:
+    """Raise InputError before any work is done if the output folder exists."""
+    if out.exists():
+        raise InputError(
+            f"{out} already exists, and calibrations are never overwritten.",
+            "Choose a new folder with --out.",
+        )
+
+
+def _get_default_output(data: Path | None) -> Path:
+    """Return the folder for a new calibration that the app will use."""
+    from fieldcam.storage.store.folder import open_data_folder, resolve_data_path
+    from fieldcam.types import DataKind
+    from fieldcam.vision.calibration.history import get_next_calibration_path
+
+    folder = open_data_folder(resolve_data_path(data), DataKind.FIELD)
+    return get_next_calibration_path(folder.path, datetime.now(UTC).astimezone().date())
+
+
+def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
+    """Load and yield each stereo pair of calibration board images in a scanned folder."""
+    from fieldcam.storage.formats.images import read_views
+    from fieldcam.vision.calibration.procedure import BoardPair
+
+    for paths in found.pairs:
+        yield BoardPair(paths.name, *read_views(paths))
+
+
+def _write_calibration(
+    out: Path, result: CalibrationResult, serials: tuple[str, str] | None
+) -> None:
+    """Write the calibration files, JSON report and coverage plot to the folder `out`."""
+    from fieldcam._util.atomic import write_folder_durably
+    from fieldcam.report.coverage_plot import draw_coverage
+    from fieldcam.report.documents.calibration import calibration_report
+    from fieldcam.storage.formats.images import encode_png
+    from fieldcam.vision.calibration.procedure import format_calibration_files
+
+    report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
+    files = {
+        **format_calibration_files(result.rig, serials),
+        REPORT_NAME: report.encode("ascii") + b"\n",
+        COVERAGE_NAME: encode_png(draw_coverage(result)),
+    }
+    write_folder_durably(out, files)
+
+
+def _print_result(result: CalibrationResult, out: Path, as_json: bool) -> None:
+    """Print the calibration's per-image errors and summary, as text or JSON.
+
+    `out` is the folder to which the calibration was written.
+    """
+    from fieldcam.report.documents.calibration import calibration_report
+
+    document = {"out": str(out), **calibration_report(result)}
+    lines = (
+        *format_table(_format_views(result), "<>>>>><"),
+        "",
+        *_format_summary(result),
+        f"Wrote {out}.",
+    )
+    emit_either(as_json, document, lines)
+
+
+def _format_views(result: CalibrationResult) -> list[list[str]]:
+    """Return table rows, header first, with the errors and pose of each board view."""
+    rows = [["view", "left px", "right px", "rows px", "range mm", "tilt", "used"]]
+    for view in result.views:
+        judged = view.fit
+        errors = (judged.left_rms_px, judged.right_rms_px, view.rows_px)
+        held = (f"{judged.pose.range_mm:.0f}", f"{judged.pose.tilt_deg:.0f}°")
+        used = f"no: {judged.drop_reason}" if judged.drop_reason else "yes"
+        rows.append([judged.view.name, *(f"{error:.2f}" for error in errors), *held, used])
+    rows += [
+        [failure.name, "-", "-", "-", "-", "-", f"no: {failure.reason}"]
+        for failure in result.unseen
+    ]
+    return rows
+
+
+def _format_summary(result: CalibrationResult) -> Iterator[str]:
+    """Yield summary lines with the pairs used, the errors, baseline and focal length."""
+    camera = result.rig.rectified
+    left, right = (result.camera.left, result.camera.right)
+    used = len(result.kept)
+    taken = len(result.views) + len(result.unseen)
+    yield (
+        f"Used {used} of {taken} pairs. Reprojection error: {result.rms_px:.2f} px (median view)."
+    )
+    yield (
+        f"Baseline {result.camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f}"
+        f" px (left {left.camera_matrix[0, 0]:.1f}, right {right.camera_matrix[0, 0]:.1f})."
+    )
+    yield f"Vertical error after rectification: {result.rows_px:.2f} px."
+    yield f"Working range: {camera.working_range.label}."
+    if result.rig.is_swapped:
+        yield "This camera delivers its right image first. fieldcam will exchange the two."
+    yield from (f"Warning: {warning}" for warning in result.warnings)

@@ -1,0 +1,248 @@
+"""The findings of `fieldcam camera probe` as text, JSON or a zip for driver developers."""
+
+from __future__ import annotations
+
+import io
+import json
+import platform
+import zipfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from fieldcam._util.text import format_count, format_table, sanitize
+from fieldcam._version import __version__
+from fieldcam.ui.cli.camera.devices import camera_to_dict, format_camera, format_uvc, uvc_to_dict
+from fieldcam.ui.cli.camera.features import format_features
+from fieldcam.ui.cli.console import get_screen_width
+
+if TYPE_CHECKING:
+    from fieldcam.camera.usb3vision.bootstrap import ManifestEntry
+    from fieldcam.camera.usb3vision.probe import CameraReport, UsbDevice, UsbInventory
+    from fieldcam.camera.uvc.devices import UvcDevice
+
+README = """\
+Contents of this bundle
+-----------------------
+versions.txt        versions of fieldcam, Python, the kernel and libusb
+probe.json          everything below and the modes of UVC cameras, as one JSON document
+usb/PORT.bin        a device's raw descriptors: device, configurations and, if present,
+                    the binary object store
+usb/PORT.txt        the same descriptors, decoded
+cameras/PORT/       for each USB3 Vision camera: its registers, its GenICam file
+                    (description.xml), its features with their current values, and
+                    the requests that it refused (problems.txt)
+
+PORT is Linux's name for the socket: 2-1.3 is socket 3 of a hub in socket 1 of bus 2.
+
+Privacy
+-------
+The bundle contains the names, serial numbers and IDs of USB devices that may be cameras,
+which can include a phone or a webcam. It also contains each camera's user-defined name and
+the versions of your kernel and libraries. It contains no images, no files of yours, and
+nothing about hubs, keyboards or disks.
+
+Recording how the camera is triggered
+-------------------------------------
+If the camera is not a USB3 Vision camera, we also need a recording of the USB traffic
+while the vendor's program takes one photo. On Linux:
+
+1. Install tshark (Debian, Ubuntu: sudo apt install tshark), and run: sudo modprobe usbmon
+2. A recording contains ALL traffic on the bus, including keystrokes of a USB keyboard.
+   Unplug everything else from that bus and type nothing secret. Stop with Ctrl+C.
+3. Find the camera's bus: BUS is the number before the dash in PORT.
+4. Record the startup. Unplug the camera, then run:
+       sudo tshark -i usbmonBUS -w start.pcapng
+   Plug it in, wait 5 seconds, open the vendor's program, wait for an image, and stop.
+5. Record one trigger. With the program open and idle, run:
+       sudo tshark -i usbmonBUS -w trigger.pcapng
+   Wait 5 seconds, take ONE photo, wait 5 seconds, and stop.
+6. Repeat step 5 with a different exposure time (exposure.pcapng), and with the camera's
+   shutter button instead of the program (button.pcapng).
+
+If the vendor's program runs only on Windows, install Wireshark with USBPcap, select the
+USBPcap interface that the camera is on, and make the same four recordings.
+
+Send the recordings together with this bundle, the exposure times you used, and the images
+that the program saved. Long transfers are truncated in a recording, which is fine: only
+their lengths, order and first bytes matter.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Findings:
+    """The findings of one probe."""
+
+    survey: UsbInventory
+    reports: tuple[CameraReport, ...]
+    uvc: tuple[UvcDevice, ...] = ()
+
+
+def get_versions() -> dict[str, str]:
+    """Return the versions of the software involved in USB transfers."""
+    from fieldcam.camera.usb3vision.probe import libusb_version
+
+    return {
+        "fieldcam": __version__,
+        "python": platform.python_version(),
+        "kernel": f"{platform.system()} {platform.release()} {platform.machine()}",
+        "libusb": libusb_version(),
+    }
+
+
+def findings_to_dict(findings: Findings) -> dict[str, Any]:
+    """Convert the findings to JSON, with bytes in hexadecimal."""
+    return {
+        "versions": get_versions(),
+        "devices": [_device_to_dict(device) for device in findings.survey.candidates],
+        "left_out": findings.survey.skipped,
+        "cameras": [_report_to_dict(report) for report in findings.reports],
+        "uvc": [uvc_to_dict(device) for device in findings.uvc],
+    }
+
+
+def format_findings(findings: Findings) -> Iterator[str]:
+    """Format the findings as text."""
+    for device in findings.survey.candidates:
+        yield from format_device(device)
+        yield ""
+    yield _format_summary(findings.survey)
+    for report in findings.reports:
+        yield ""
+        yield from format_camera(report.camera)
+        yield from format_report(report)
+    for camera in findings.uvc:
+        yield from ("", *format_uvc(camera, all_modes=True))
+
+
+def format_device(device: UsbDevice) -> Iterator[str]:
+    """Format a USB device and its descriptors."""
+    from fieldcam.camera.usb3vision.descriptors import describe_descriptors
+
+    names = sanitize(" ".join(filter(None, device.names))) or "unnamed"
+    yield f"USB {device.port} (bus {device.bus}, address {device.address}): {names}"
+    for line in describe_descriptors(device.descriptors + device.object_store):
+        yield f"  {line}"
+    if device.error is not None:
+        yield f"  error: {device.error}"
+
+
+def format_report(report: CameraReport) -> Iterator[str]:
+    """Format the problems, registers, manifest and features of a USB3 Vision camera."""
+    known = str(report.camera.error)
+    yield from (f"  problem {sanitize(problem)}" for problem in report.problems if problem != known)
+    if report.registers:
+        yield from ("", *format_registers(report))
+    if report.manifest:
+        yield from ("", *map(_format_manifest_entry, report.manifest))
+    if report.features:
+        yield from ("", *format_features(report.features, width=get_screen_width()))
+
+
+def format_registers(report: CameraReport) -> list[str]:
+    """Format a table of the bootstrap registers."""
+    rows = [
+        [content.block, f"{content.address:x}", content.name, sanitize(content.text)]
+        for content in report.registers
+    ]
+    return format_table([["block", "address", "register", "content"], *rows], "<><<")
+
+
+def _format_summary(survey: UsbInventory) -> str:
+    """Say how many USB devices may be cameras and how many others were skipped."""
+    found = format_count(len(survey.candidates), "USB device")
+    return (
+        f"{found} may be a camera; {survey.skipped} others (hubs, keyboards, disks) were skipped."
+    )
+
+
+def _format_manifest_entry(entry: ManifestEntry) -> str:
+    """Format the version, size and address of one GenICam file stored in the camera."""
+    version = ".".join(map(str, entry.file_version))
+    schema = ".".join(map(str, entry.schema_version))
+    return (
+        f"Description file {version}, GenApi {schema}, format {entry.file_format}, "
+        f"{entry.length} bytes at {entry.address:x}"
+    )
+
+
+def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
+    """Convert a USB device's identity, location and descriptors to a JSON object."""
+    vendor, product, serial = device.names
+    return {
+        "usb_id": f"{device.usb_id[0]:04x}:{device.usb_id[1]:04x}",
+        "vendor": vendor,
+        "product": product,
+        "serial": serial,
+        "port": device.port,
+        "bus": device.bus,
+        "address": device.address,
+        "speed": device.speed.name.lower(),
+        "descriptors": device.descriptors.hex(),
+        "object_store": device.object_store.hex(),
+        "error": None if device.error is None else device.error.message,
+    }
+
+
+def _report_to_dict(report: CameraReport) -> dict[str, Any]:
+    """Convert a camera's probed registers, manifest, features and problems to JSON."""
+    return camera_to_dict(report.camera) | {
+        "registers": [
+            {
+                "block": content.block,
+                "name": content.name,
+                "address": content.address,
+                "content": content.content.hex(),
+                "problem": content.problem or None,
+            }
+            for content in report.registers
+        ],
+        "manifest": [_manifest_to_dict(entry) for entry in report.manifest],
+        "features": report.features,
+        "problems": report.problems,
+    }
+
+
+def _manifest_to_dict(entry: ManifestEntry) -> dict[str, Any]:
+    """Convert the description of one GenICam file stored in the camera to JSON."""
+    return {
+        "file_version": list(entry.file_version),
+        "schema_version": list(entry.schema_version),
+        "format": entry.file_format,
+        "address": entry.address,
+        "length": entry.length,
+        "sha1": None if entry.sha1 is None else entry.sha1.hex(),
+    }
+
+
+def build_bundle(findings: Findings) -> bytes:
+    """Build the zip archive of the findings."""
+    target = io.BytesIO()
+    with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in _iter_bundle_files(findings):
+            archive.writestr(name, content)
+    return target.getvalue()
+
+
+def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
+    """Yield the name and content of each file in the camera probe's zip archive."""
+    yield "README.txt", README
+    yield (
+        "versions.txt",
+        _join_lines(f"{name} {version}" for name, version in get_versions().items()),
+    )
+    yield "probe.json", json.dumps(findings_to_dict(findings), indent=2, allow_nan=False)
+    for device in findings.survey.candidates:
+        yield f"usb/{device.port}.bin", device.descriptors + device.object_store
+        yield f"usb/{device.port}.txt", _join_lines(format_device(device))
+    for report in findings.reports:
+        folder = f"cameras/{report.camera.port}"
+        yield f"{folder}/registers.txt", _join_lines(format_registers(report))
+        yield f"{folder}/features.txt", _join_lines(format_features(report.features))
+        yield f"{folder}/problems.txt", _join_lines(report.problems)
+        if report.description:
+            yield f"{folder}/description.xml", report.description
+
+
+def _join_lines(lines: Iterator[str] | list[str]) -> str:
+    return "".join(f"{line}\n" for line in lines)

@@ -1,0 +1,65 @@
+"""Starting the app from the command line."""
+
+import gc
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from fieldcam._util import system
+from fieldcam.errors import FieldcamError, InputError
+from fieldcam.storage.store.folder import get_demo_path, resolve_data_path
+from fieldcam.ui.cli.common import check_analysis_variables, load_verified_models
+from fieldcam.ui.cli.console import is_terminal
+from fieldcam.ui.web.addresses import ListenAddress
+from fieldcam.vision.model_registry import Models
+
+NO_TERMINAL = (
+    "The app needs an interactive terminal.",
+    "Start it in Windows Terminal. The legacy console cannot show it."
+    if system.IS_WINDOWS
+    else "Run `fieldcam demo --headless` to play the demo without one, or see `fieldcam --help`.",
+)
+
+
+def launch(run_ui: Callable[[], None]) -> None:
+    """Run the UI, on Linux as `run_guarded` does. Call this before starting any thread."""
+    if not system.IS_LINUX:  # Windows cannot fork, and on macOS it is unsafe.
+        run_ui()
+        return
+    from fieldcam.ui.cli.terminal_guard import run_guarded
+
+    run_guarded(run_ui)
+
+
+def open_app(
+    data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
+) -> None:
+    """Run the app for the bare `fieldcam` command, raising InputError without a terminal."""
+    if not is_terminal():
+        raise InputError(*NO_TERMINAL)
+    launch(partial(_run_app_or_demo, data, play_demo, viewfinder))
+
+
+def _run_app_or_demo(
+    data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
+) -> None:
+    """Run the app, and then `fieldcam demo` if the user chose it."""
+    # Loading the modules and the season makes no garbage. The app then sets its own thresholds.
+    gc.set_threshold(200_000)
+    from fieldcam.ui.tui.launch import launch_app
+
+    check_analysis_variables()
+    path = resolve_data_path(data)
+    if launch_app(path, *_try_load_models(data), viewfinder):
+        play_demo(None if data is None else get_demo_path(path))
+
+
+def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:
+    """Return (verified networks, []), or (None, [error message]) if loading fails.
+
+    The error is not raised because a walk can proceed without the networks.
+    """
+    try:
+        return load_verified_models(data), []
+    except FieldcamError as error:
+        return None, [str(error)]

@@ -1,0 +1,4 @@
+"""The demo: a recorded walk and a sample block. Only the command line knows about this package.
+
+Read `block.py` first.
+"""

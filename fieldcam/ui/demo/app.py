@@ -1,0 +1,269 @@
+"""The app on a recording: the demo's two visits, or its finished season."""
+
+import math
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import date
+from functools import partial
+from pathlib import Path
+from time import monotonic
+from typing import Any, ClassVar
+
+from textual import work
+from textual.binding import Binding, BindingType
+from textual.screen import Screen
+
+from fieldcam.camera.autocapture.machine import PassEnded
+from fieldcam.camera.gps import GPS_VARIABLE
+from fieldcam.camera.recording import Playback
+from fieldcam.season.commands.state import WalkState
+from fieldcam.storage.store.recovery import run_startup_check
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
+from fieldcam.types import DataKind
+from fieldcam.types.state import AnalysisState
+from fieldcam.ui.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
+from fieldcam.ui.tui.app import FieldcamApp
+from fieldcam.ui.tui.appearance import Switch
+from fieldcam.ui.tui.runner import run_app
+from fieldcam.ui.tui.screens.base import FullScreen
+from fieldcam.ui.tui.screens.check_screen import CHECK_GROUP
+from fieldcam.ui.tui.screens.walk_screen import WalkScreen
+from fieldcam.ui.tui.start_options import Task
+from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.web.addresses import ListenAddress
+from fieldcam.vision.model_registry import find_models
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.live_walk import LiveWalk
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.setup import WalkSetup
+
+PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
+BASIS = "Two clusters are from the video. The other {count} are samples from a table."
+PAUSED = "Paused. Press P to go on, or press Ctrl+R to start again."
+YOUR_TURN = "Your turn: click a ring or a fruit to correct the list, and then confirm it."
+TURN_S = 12.0
+"""How long the last list waits for the user, who may only be watching."""
+HOLD_S = 1.5
+"""How long the video stands still once the check is there. The next aim is two seconds later."""
+
+
+@dataclass(slots=True)
+class DemoRun:
+    """The block that the demo is walking, and the visit that it has reached."""
+
+    store: Store
+    networks: Path
+    """The data folder that may hold custom networks."""
+    visit_index: int = 0
+    playback: Playback = field(default_factory=Playback)
+    setup: WalkSetup = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.setup = WalkSetup(self.store, lambda: self.today)
+        self.setup.sign_in(OPERATOR)
+
+    @property
+    def today(self) -> date:
+        """The date of the current visit."""
+        return VISITS[self.visit_index].day
+
+    def begin(self, visit_index: int) -> None:
+        """Prepare a visit. The first starts a new block."""
+        block = (self.setup.block if visit_index else None) or create_block(self.store)
+        self.visit_index = visit_index
+        self.setup.block = block
+        self.setup.visit = open_visit(self.store, block, self.today)
+
+    def resume_season(self) -> None:
+        """Go to the last visit of the newest block that was walked twice."""
+        block = self.store.choose_season(None, len(VISITS)).block.id
+        self.visit_index = len(VISITS) - 1
+        self.setup.block = block
+        self.setup.visit = self.store.ensure_visit(block, self.today)
+
+    def start_walk(self, listener: Listener) -> LiveWalk:
+        """Start the current visit's walk, from the beginning of its video."""
+        assert self.setup.visit is not None
+        config = VISITS[self.visit_index].configure_walk(self.store, self.networks, self.playback)
+        return config.start_walk(self.store, self.setup.visit, listener)
+
+
+class DemoApp(FieldcamApp):
+    """The app that plays both visits without a key, and ends on the recommendation."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
+        Binding("ctrl+r", "restart", "Restart", show=False, tooltip="Demo: start again"),
+        Binding("g", "growth", "Growth", show=False, id="growth", tooltip="Growth: thin again?"),
+    ]
+
+    def __init__(self, run: DemoRun, is_over: bool, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
+        """Create the app. If the demo `is_over`, it opens on the recommendation."""
+        super().__init__(*arguments, **options)
+        self._run = run
+        self._is_over = is_over
+        self._is_changing = False
+        self._captioned: FullScreen | None = None
+        self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
+        run.playback.on_end = partial(self.call_later, self._go_on)
+
+    def warn(self, text: str) -> None:
+        """Say nothing, because a demo depends neither on sound nor on staying awake."""
+
+    def _begin_walk(self) -> None:
+        self.opening_task = Task.ADVICE if self._is_over else Task.CAMERA
+        self._is_changing = False
+        self._run.playback.is_paused = False
+        self._run.playback.held_until_s = math.inf  # Until the networks are loaded.
+        super()._begin_walk()
+
+    def on_mount(self) -> None:
+        """Keep the caption on whichever screen is shown."""
+        self.screen_change_signal.subscribe(self, self._caption_new_screen)
+
+    def _caption_new_screen(self, screen: Screen[object]) -> None:
+        """Caption a screen, unless a dialog has only closed over it and left its message there."""
+        if isinstance(screen, FullScreen) and screen is not self._captioned:
+            self._captioned = screen
+            self.call_after_refresh(self._caption)
+
+    def _handle_walk_message(self, event: messages.Message) -> None:
+        """Linger after a pass until its verdict has been read, as an operator would."""
+        super()._handle_walk_message(event)
+        playback = self._run.playback
+        if isinstance(event, PassEnded):
+            playback.held_until_s = math.inf
+        if playback.held_until_s == math.inf and isinstance(event, messages.Changed):
+            is_loading = event.state.analysis.state is AnalysisState.STARTING
+            if not (is_loading or event.state.waiting):
+                self._hold_for_check()
+
+    def _show_frame(self) -> None:
+        """Hold the video while the user is correcting a list, or answering on the viewfinder."""
+        super()._show_frame()
+        is_prompting = self.viewfinder is not None and self.viewfinder.is_prompting
+        screen = self.base_page
+        is_correcting = False
+        if isinstance(screen, WalkScreen) and screen.check_view is not None:
+            listed = screen.check_view.listed
+            is_correcting = screen.check.is_busy or (listed.is_changed and not listed.is_confirmed)
+        if is_prompting or is_correcting:
+            playback = self._run.playback
+            playback.held_until_s = max(playback.held_until_s, monotonic() + HOLD_S)
+
+    def _hold_for_check(self) -> None:
+        """Hold the video, and start that time again for as long as the check is being loaded."""
+        self._run.playback.held_until_s = monotonic() + (TURN_S if self._is_users_turn else HOLD_S)
+        if any(worker.group == CHECK_GROUP and not worker.is_finished for worker in self.workers):
+            self.set_timer(0.2, self._hold_for_check)
+        elif self._is_users_turn:
+            self._caption()
+
+    @property
+    def _is_users_turn(self) -> bool:
+        """Whether the walk shows the demo's last list, which nobody has confirmed yet."""
+        state = self.state
+        if state is None or (state.day, state.tag_id) != (VISITS[-1].day, VISITS[-1].tag_ids[-1]):
+            return False
+        return state.scan_state.is_known and not (state.waiting or state.fruitlets.is_confirmed)
+
+    def _show_state(self, state: WalkState) -> None:
+        if self._is_changing:  # A walk that is being closed reports its analysis as stopped.
+            return
+        has_moved = self.state is None or self.state.tag_id != state.tag_id
+        was_users_turn = self._is_users_turn
+        super()._show_state(state)
+        if was_users_turn and state.fruitlets.is_confirmed:
+            self._run.playback.held_until_s = monotonic() + HOLD_S
+        has_message = isinstance(self.screen, WalkScreen) and self.screen.notice.text
+        if has_moved and not has_message:
+            self._caption()
+
+    def _caption(self) -> None:
+        """Say on the current screen what is recorded, and what is only a sample."""
+        screen = self.screen
+        count = count_sample_clusters()
+        if screen not in self.mounted_screens or not isinstance(screen, FullScreen):
+            return
+        text = BASIS.format(count=count)
+        if isinstance(screen, WalkScreen):
+            text = PLAYING.format(visit=self._run.visit_index + 1, count=count)
+            if self._is_users_turn and screen.check_view is not None:
+                text = YOUR_TURN
+            text = PAUSED if self._run.playback.is_paused else text
+        screen.show_notice(Notice(text))
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer to pause only on the Walk screen, and to restart only outside dialogs."""
+        screen = self.screen_stack[-1] if self.screen_stack else None
+        if action in ("pause", "restart"):
+            return isinstance(screen, WalkScreen if action == "pause" else FullScreen)
+        return super().check_action(action, parameters)
+
+    def action_end(self) -> None:
+        """Quit without the usual question, because a demo has no walk to resume."""
+        if isinstance(self.screen, FullScreen):
+            self.exit()
+
+    def action_pause(self) -> None:
+        """Pause the video, or let it go on."""
+        if isinstance(self.screen, WalkScreen):
+            self.screen.toggle_pause(stops_preview=False)  # The recorded pass must go on later.
+            self._run.playback.is_paused = self.screen.is_paused
+            self._caption()
+
+    def action_restart(self) -> None:
+        """Start again with a new block."""
+        self._is_over = False
+        self._change_visit(0)
+
+    def _go_on(self) -> None:
+        """Go from the end of a video to the next visit or the forecast, once all is analyzed."""
+        is_walking = bool(self.screen_stack) and isinstance(self.screen, WalkScreen)
+        if self.state is None or self.state.waiting or self._is_over or not is_walking:
+            return
+        if self._run.visit_index + 1 < len(VISITS):
+            self._change_visit(self._run.visit_index + 1)
+        elif not self._is_changing:
+            self._is_over = True
+            self.call_later(self.action_growth)
+
+    def _change_visit(self, visit_index: int) -> None:
+        if not self._is_changing:
+            self._is_changing = True
+            self._replace_walk(visit_index)
+
+    @work(thread=True, group="walk")
+    def _replace_walk(self, visit_index: int) -> None:
+        if self.walk is not None:
+            self.walk.close()
+        self._run.begin(visit_index)
+        self.call_later(self._begin_walk)
+
+
+def run_demo(
+    path: Path, networks: Path, is_season: bool = False, viewfinder: ListenAddress | None = None
+) -> None:
+    """Run the demo until the user quits. A season is opened instead of being walked."""
+    with open_with_tables(path, DataKind.SIMULATED) as store:
+        lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
+        run = DemoRun(store, networks)
+        run.resume_season() if is_season else run.begin(0)
+        create = partial(DemoApp, run, is_season)
+        run_app(
+            run.start_walk,
+            lines,
+            find_models(networks),
+            run.setup,
+            create=create,
+            data=path,
+            viewfinder=viewfinder,
+        )
+
+
+def iter_gps_notices(environ: Mapping[str, str]) -> Iterator[str]:
+    """Yield a notice if a GPS receiver is configured, because it is ignored here."""
+    if environ.get(GPS_VARIABLE, "").strip().lower() not in ("", "none"):
+        yield f"{GPS_VARIABLE} is ignored because a video was not taken at the receiver's position."

@@ -1,0 +1,151 @@
+"""The demo without a screen: the same walk at full speed, and its sizes beside the true ones."""
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import date, datetime
+from pathlib import Path
+from queue import SimpleQueue
+from shutil import rmtree
+
+from fieldcam._util import system
+from fieldcam._util.atomic import make_temp_path
+from fieldcam.camera.recording import Playback
+from fieldcam.errors import AnalysisError, InputError
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit, VisitState
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
+from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
+from fieldcam.types.scans import NextStep
+from fieldcam.types.state import AnalysisState
+from fieldcam.ui.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
+from fieldcam.ui.demo.truth import TrueFruitlet, load_truth
+from fieldcam.worker.submission import AnalysisFailed
+from fieldcam.workflows.walk import messages
+
+
+@dataclass(frozen=True, slots=True)
+class ComparedFruitlet:
+    """A row of a fruitlet list, beside the true fruitlet at its position in the photos."""
+
+    number: int
+    state: Presence
+    diameter_mm: float | None
+    rate_mm_per_day: float | None
+    true_id: int | None
+    """None if no photo of the visit shows it, or if it is no fruitlet of the cluster."""
+    true_diameter_mm: float | None
+    true_rate_mm_per_day: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class ComparedScan:
+    """The scan of a recorded cluster."""
+
+    tag: int
+    date: date
+    views: int
+    next_step: NextStep
+    fruitlets: tuple[ComparedFruitlet, ...]
+
+
+def walk_block(store: Store, block: EntryId, networks: Path) -> Iterator[ComparedScan]:
+    """Play both visits through the walk, and yield the scans of each once it has ended.
+
+    Raises:
+        AnalysisError: If the analysis stops, or fails on a photo.
+        FieldcamError: If the video cannot be played, or a photo cannot be saved.
+    """
+    for recorded in VISITS:
+        visit = OpenVisit(store, open_visit(store, block, recorded.day))
+        _play(visit, recorded, networks)
+        yield from (_compare_scan(visit.now, recorded, tag_id) for tag_id in recorded.tag_ids)
+
+
+def write_season(path: Path, networks: Path) -> None:
+    """Create a data folder with both visits, atomically.
+
+    Raises:
+        InputError: If the folder holds something else.
+    """
+    if path.exists() and any(path.iterdir()):
+        raise InputError(f"{path} is not empty.", "Choose a new folder with --data.")
+    temp_path = make_temp_path(path)
+    try:
+        with open_with_tables(temp_path, DataKind.SIMULATED) as store:
+            list(walk_block(store, create_block(store), networks))
+        if path.exists():
+            path.rmdir()  # Windows cannot rename onto an empty folder.
+        system.rename(temp_path, path)
+        system.flush_folder(path.parent)
+    finally:
+        rmtree(temp_path, ignore_errors=True)
+
+
+def _play(visit: OpenVisit, recorded: RecordedVisit, networks: Path) -> None:
+    """Play a video until it has ended and all its views are analyzed."""
+    heard: SimpleQueue[messages.Message | None] = SimpleQueue()
+    playback = Playback(on_end=lambda: heard.put(None), is_real_time=False)
+    config = recorded.configure_walk(visit.store, networks, playback)
+    state: WalkState | None = None
+    with closing(config.start_walk(visit.store, visit.id, heard.put)) as walk:
+        walk.set_preview(True)
+        while (event := heard.get()) is not None or state is None or state.waiting:
+            match event:
+                case messages.Changed(changed) if changed.analysis.state is AnalysisState.STOPPED:
+                    raise AnalysisError(f"The analysis stopped. {changed.analysis.last_error}")
+                case messages.Changed(changed):
+                    state = changed
+                case (
+                    AnalysisFailed(error=error)
+                    | messages.CameraFailed(error)
+                    | messages.StorageFailed(error)
+                    | messages.TaskFailed(error)
+                    | messages.WalkCrashed(error)
+                ):
+                    raise error
+
+
+def _compare_scan(now: VisitState, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
+    listed = now.load_list(tag_id)
+    at = identify_detections(now, recorded.video, recorded.started_at, tag_id)
+    first = next(
+        true_pass for true_pass in load_truth(VISITS[0].video).passes if true_pass.tag_id == tag_id
+    )
+    first_mm = {fruitlet.id: fruitlet.diameter_mm for fruitlet in first.fruitlets}
+    days = (recorded.day - DAYS[0]).days
+    rows = []
+    for row in listed.fruitlets:
+        votes = Counter(at[ref] for ref in row.refs)
+        true = max(votes, key=votes.__getitem__, default=None)
+        true_rate = (true.diameter_mm - first_mm[true.id]) / days if true and days else None
+        rows.append(
+            ComparedFruitlet(
+                number=row.number,
+                state=row.presence,
+                diameter_mm=row.diameter_mm,
+                rate_mm_per_day=row.rate_mm_per_day,
+                true_id=true.id if true else None,
+                true_diameter_mm=true.diameter_mm if true else None,
+                true_rate_mm_per_day=true_rate,
+            )
+        )
+    return ComparedScan(tag_id, recorded.day, len(listed.used), listed.final_step, tuple(rows))
+
+
+def identify_detections(
+    now: VisitState, video: Path, started_at: datetime, tag_id: int
+) -> dict[DetectionRef, TrueFruitlet | None]:
+    """Return the true fruitlet at the position of each detection of a rendered scan."""
+    truth = load_truth(video)
+    found = {}
+    for capture in now.season.get_scan(tag_id, now.day).captures:
+        time_s = (capture.taken.exposure.taken_at - started_at).total_seconds()
+        if capture.result:
+            for fruitlet in now.season.load_view(capture).fruitlets:
+                found[DetectionRef(capture.id, fruitlet.id)] = truth.find_fruitlet(
+                    time_s, fruitlet.center_px
+                )
+    return found

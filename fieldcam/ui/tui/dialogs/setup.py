@@ -1,0 +1,338 @@
+"""The dialog for each line of the Setup screen, and the change that its answer makes."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from datetime import date
+from functools import partial
+
+from textual.app import App
+
+from fieldcam._version import EARLIEST_DAY
+from fieldcam.errors import FieldcamError, InputError
+from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.storage.spreadsheets.routes import read_route
+from fieldcam.types import TAG_SIZE_MM, Setting
+from fieldcam.types.trunks import check_load, parse_girth_mm
+from fieldcam.ui.tui.dialogs import answers
+from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.dialogs.file_picker import FileDialog
+from fieldcam.ui.tui.dialogs.trees import TreeTable
+from fieldcam.ui.tui.text.setup import (
+    Subject,
+    format_spray,
+    format_visit,
+)
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.setup import (
+    MAX_TREES,
+    SetupState,
+    TreeInfo,
+    WalkSetup,
+    check_new_block,
+    check_trees,
+    format_typical_load,
+)
+
+Change = Callable[[], str]
+"""A function that writes a change and returns a status message."""
+SEASON_RANGE = (1900, 2200)
+TABLE_SUFFIXES = (".csv", ".txt", ".tsv", ".xlsx", ".ods")
+GIRTH = Setting.TRUNK_GIRTH_MM
+BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
+
+
+def apply_change(change: Change, submit: Callable[[Change], object]) -> messages.Message:
+    """Apply a change and return the event that reports its outcome.
+
+    Args:
+        change: The change to apply.
+        submit: Queues the change again if it needed confirmation and the operator gave it.
+    """
+    try:
+        return messages.Done(change())
+    except SetupConfirmationError as pending:
+        apply = pending.apply
+
+        def confirm() -> None:
+            submit(apply)
+
+        return messages.ConfirmationRequested(f"{pending} Continue?", confirm)
+    except InputError as refusal:
+        return messages.Refused(str(refusal))
+    except FieldcamError as error:
+        return messages.StorageFailed(error)
+
+
+@dataclass(frozen=True, slots=True)
+class SetupDialogs:
+    """The setup dialogs. `submit` receives the change that the operator enters."""
+
+    app: App[None]
+    setup: WalkSetup
+    state: SetupState
+    submit: Callable[[Change], object]
+
+    def ask(self, subject: Subject) -> None:
+        """Open the dialog that edits one line of the Setup screen."""
+        {
+            Subject.OPERATOR: self.ask_operator,
+            Subject.BLOCK: self.ask_block,
+            Subject.FACTS: self.ask_details,
+            Subject.TAGS: self.ask_tag_size,
+            Subject.TREES: self.ask_trees,
+            Subject.BLOOM: self.ask_bloom,
+            Subject.TARGET: self.ask_target,
+            Subject.TRUNK: self.ask_trunk,
+            Subject.DENSITY: self.ask_density,
+            Subject.SPRAYS: self.ask_sprays,
+            Subject.VISITS: self.ask_visit_date,
+            Subject.ROUTE: self.ask_route,
+        }[subject]()
+
+    def ask_operator(self) -> None:
+        """Ask for the operator."""
+        known = self.state.operators
+
+        def change(name: str) -> Change:
+            return partial(self.setup.sign_in, answers.parse_name(name, "The operator"))
+
+        def ask_new() -> None:
+            self._ask_form("Who is the operator?", [Field("Name")], change)
+
+        def choose_known(index: int) -> None:
+            self.submit(change(known[index]))
+
+        self._ask_choice("Who is the operator?", known, "New operator", choose_known, ask_new)
+
+    def ask_block(self) -> None:
+        """Ask for an existing or new block."""
+        known = self.state.blocks
+
+        def choose_known(index: int) -> None:
+            self.submit(partial(self.setup.choose_block, known[index]))
+
+        def ask_new() -> None:
+            season = Field("Season (year)", str(max(self.state.day, EARLIEST_DAY).year))
+            name = Field("Name", check=partial(answers.parse_name, what="The block"))
+            fields = [name, Field("Orchard"), Field("Variety"), season]
+            self._ask_form(
+                "A block is one variety in one orchard in one season.",
+                fields,
+                self._make_block_change,
+            )
+
+        self._ask_choice("Which block?", known, "New block", choose_known, ask_new)
+
+    def ask_details(self) -> None:
+        """Ask for the block's orchard, variety and season."""
+        if (block := self.state.block) is None:
+            return
+        fields = [
+            Field("Orchard", block.orchard),
+            Field("Variety", block.variety),
+            Field("Season (year)", str(block.season or self.state.day.year)),
+            Field("Reason (optional)"),
+        ]
+        self._ask_form(f"Details of block {block.name}:", fields, self._make_details_change)
+
+    def ask_tag_size(self) -> None:
+        """Ask for the tag size."""
+
+        def change(size: str) -> Change:
+            return partial(
+                self.setup.set_setting, Setting.TAG_SIZE_MM, answers.parse_tag_size_mm(size)
+            )
+
+        current = self.state.get_setting(Setting.TAG_SIZE_MM) or TAG_SIZE_MM
+        field = Field("Side in mm", f"{current:g}", answers.parse_tag_size_mm)
+        self._ask_form(
+            "How long is one side of the black square on the block's tags?", [field], change
+        )
+
+    def ask_trees(self) -> None:
+        """Ask for the number of sampled trees."""
+
+        def change(count: str) -> Change:
+            wanted = answers.parse_count(count, 1, MAX_TREES)
+            check_trees(wanted, len(self.state.trees), self.state.planned)
+            return partial(self.setup.set_trees, wanted)
+
+        question = "How many trees are sampled? Count only those with clusters that you measure."
+        self._ask_form(question, [Field("Trees")], change)
+
+    def ask_bloom(self) -> None:
+        """Ask for the bloom count of all trees and of each one."""
+        question = "How many bloom clusters does each tree have?"
+        self._ask_by_tree(question, BLOOM, answers.parse_positive)
+
+    def ask_target(self) -> None:
+        """Ask for the target crop load."""
+        question = "How many apples should a tree carry at harvest?"
+        self._ask_number(question, TARGET, self.state.get_setting(TARGET))
+
+    def ask_trunk(self) -> None:
+        """Ask for the trunk girth of all trees and of each one."""
+        question = "Enter each trunk's girth (12.6 cm) or diameter (d 4 cm)."
+        self._ask_by_tree(question, GIRTH, parse_girth_mm)
+
+    def ask_density(self) -> None:
+        """Ask for the target number of fruit per cm² of trunk cross section.
+
+        It applies if there is no target per tree.
+        """
+        usual = "" if self.state.block is None else format_typical_load(self.state.block.variety)
+        asked = "What is the target in apples per cm² of trunk cross-section (TCSA)?"
+        if usual:
+            asked += f"\n{usual.strip()}"
+        name = Setting.TARGET_FRUIT_PER_CM2
+        known = self.state.get_setting(name)
+        self._ask_number(asked, name, known, lambda text: check_load(answers.parse_positive(text)))
+
+    def ask_sprays(self) -> None:
+        """Ask for a spray to add or remove."""
+        known = self.state.sprays
+
+        def ask_new() -> None:
+            today = self.state.day.isoformat() if self.state.day >= EARLIEST_DAY else ""
+            day = Field("Date", today, self._parse_day)
+            product = Field("Product", check=partial(answers.parse_name, what="The product"))
+            fields = [day, product, Field("Rate, with unit")]
+            self._ask_form("Thinning spray:", fields, self._make_spray_change)
+
+        def confirm_removal(index: int) -> None:
+            spray = known[index]
+
+            def answered(yes: bool | None) -> None:
+                if yes:
+                    self.submit(partial(self.setup.remove_spray, spray))
+
+            self.app.push_screen(ConfirmDialog(f"Remove {format_spray(spray)}?"), answered)
+
+        lines = [f"{format_spray(spray)}   (press Enter to remove)" for spray in known]
+        self._ask_choice("Sprays", lines, "New spray", confirm_removal, ask_new)
+
+    def ask_visit_date(self) -> None:
+        """Ask for a visit and its correct date."""
+        known = self.state.visits
+
+        def chosen(index: int | None) -> None:
+            if index is None:
+                return
+            visit = known[index]
+
+            def change(day: str, reason: str) -> Change:
+                corrected = self._parse_day(day)
+                return partial(
+                    self.setup.correct_day, visit.day, corrected, answers.parse_text(reason)
+                )
+
+            fields = [
+                Field("Date", visit.day.isoformat(), self._parse_day),
+                Field("Reason (optional)"),
+            ]
+            self._ask_form(
+                f"What is the correct date for the visit on {visit.day}?", fields, change
+            )
+
+        lines = list(map(format_visit, known))
+        self.app.push_screen(ChoiceDialog("Which visit has the wrong date?", lines), chosen)
+
+    def ask_route(self) -> None:
+        """Ask for a route file."""
+
+        def change(name: str) -> Change:
+            return partial(self.setup.plan_route, read_route(answers.parse_path(name)))
+
+        question = (
+            "Choose a table (CSV, .xlsx, .ods) with the columns tree and tag, in walking"
+            " order. Without one, each tag is added to the route when it is first"
+            " visited."
+        )
+        self.app.push_screen(FileDialog(question, change, TABLE_SUFFIXES), self._submit_answer)
+
+    def _make_block_change(self, name: str, orchard: str, variety: str, season: str) -> Change:
+        """Validate the new-block form and return a function that creates the block."""
+        named = answers.parse_name(name, "The block")
+        details = self._parse_details(orchard, variety, season)
+        check_new_block(named, self.state.blocks)
+        return partial(self.setup.create_block, named, *details)
+
+    def _make_details_change(self, orchard: str, variety: str, season: str, reason: str) -> Change:
+        details = self._parse_details(orchard, variety, season)
+        return partial(self.setup.correct_block, *details, answers.parse_text(reason))
+
+    def _parse_day(self, text: str) -> date:
+        return answers.parse_day(text, self.state.day)
+
+    def _parse_details(self, orchard: str, variety: str, season: str) -> tuple[str, str, int]:
+        """Parse form texts into (orchard, variety, season year), or raise InputError."""
+        return (
+            answers.parse_text(orchard),
+            answers.parse_text(variety),
+            answers.parse_count(season, *SEASON_RANGE),
+        )
+
+    def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
+        found = answers.parse_name(product, "The product")
+        return partial(self.setup.add_spray, self._parse_day(day), found, answers.parse_text(rate))
+
+    def _ask_by_tree(self, question: str, name: Setting, read: Callable[[str], float]) -> None:
+        """Open the table of trees for a setting. `read` parses the entered text."""
+
+        def save(value: float | None, tree: TreeInfo | None) -> None:
+            key = None if tree is None else tree.label
+            self.submit(partial(self.setup.set_setting, name, value, key, confirmed=True))
+
+        self.app.push_screen(TreeTable(question, name, read, self.state, save))
+
+    def _ask_number(
+        self,
+        question: str,
+        name: Setting,
+        known: float | None,
+        read: Callable[[str], float] = answers.parse_positive,
+    ) -> None:
+        """Ask for the block's numeric setting `name`.
+
+        `known` is the current value, and `read` parses the entered text. An empty field clears the
+        setting.
+        """
+
+        def change(text: str) -> Change:
+            return partial(self.setup.set_setting, name, read(text) if text.strip() else None)
+
+        self._ask_form(
+            question, [Field("Number", "" if known is None else f"{known:.12g}")], change
+        )
+
+    def _ask_form(
+        self, question: str, fields: Sequence[Field], make: Callable[..., Change]
+    ) -> None:
+        self.app.push_screen(FormDialog(question, fields, make), self._submit_answer)
+
+    def _submit_answer(self, change: Change | None) -> None:
+        if change is not None:
+            self.submit(change)
+
+    def _ask_choice(
+        self,
+        question: str,
+        lines: Sequence[str],
+        other: str,
+        chosen: Callable[[int], None],
+        otherwise: Callable[[], None],
+    ) -> None:
+        """Offer the choices `lines` plus a final option labeled `other`.
+
+        `chosen` is called with the index of a chosen line, and `otherwise` for the final option. If
+        `lines` is empty, `otherwise` is called without asking.
+        """
+
+        def answered(index: int | None) -> None:
+            if index is not None:
+                otherwise() if index == len(lines) else chosen(index)
+
+        if lines:
+            self.app.push_screen(ChoiceDialog(question, [*lines, other]), answered)
+        else:
+            otherwise()

@@ -1,0 +1,179 @@
+"""The dialogs of a walk: confirmations, counts by eye, and the date of a visit."""
+
+from collections.abc import Callable
+from datetime import date
+from functools import partial
+
+from textual.app import App
+
+from fieldcam.errors import StorageError
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.state import Stage, WalkState
+from fieldcam.storage.journal.events import MAX_COUNTED
+from fieldcam.types import EntryId
+from fieldcam.ui.tui.dialogs import answers
+from fieldcam.ui.tui.dialogs.basic import ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import ConfirmationRequested
+from fieldcam.workflows.walk.setup import WalkSetup, format_day
+
+Subject = tuple[int | None, EntryId | None, Stage | None]
+"""A tag, its capture and the capture's stage."""
+DATE_FIELD = Field("Date, such as 2026-05-19")
+
+
+class WalkQuestion(ConfirmDialog):
+    """A question that does not stop the walk. A remote's button or the next tag cancels it."""
+
+
+def format_count_question(tag_id: int, day: date) -> str:
+    """Ask for a count by eye."""
+    return f"Count every fruitlet of tag {tag_id} on {format_day(day)}, however small."
+
+
+def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
+    """Ask how many fruitlets a cluster has on a day, and record the answer."""
+
+    def answered(fruitlets: int | None) -> None:
+        if fruitlets is not None:
+            walk.do(enter_count, tag_id, day, fruitlets)
+
+    question = format_count_question(tag_id, day)
+    parse = partial(answers.parse_count, most=MAX_COUNTED)
+    app.push_screen(FormDialog(question, [Field("Fruitlets on the tree")], parse), answered)
+
+
+class Confirmations:
+    """A presenter of one confirmation dialog at a time."""
+
+    def __init__(self, app: App[None], announce: Callable[[Notice], None]) -> None:
+        self._app = app
+        self._announce = announce
+        self._open: tuple[ConfirmDialog, Subject] | None = None
+        """The open dialog and its subject."""
+
+    def ask(self, request: ConfirmationRequested, state: WalkState | None) -> None:
+        """Ask for confirmation, and repeat the command if it is given."""
+
+        def answered(yes: bool | None) -> None:
+            self._open = None
+            if yes:
+                request.confirm()
+            elif yes is None:
+                self._announce(
+                    Notice("The action was canceled because the photo's status changed.")
+                )
+            else:
+                self._announce(Notice("Canceled."))
+
+        question = WalkQuestion(request.message)
+        self._open = question, _get_subject(state)
+        self._app.push_screen(question, answered)
+
+    def withdraw(self, state: WalkState) -> None:
+        """Close the dialog if its subject has changed, because its text may be outdated."""
+        if self._open is not None and self._open[1] != _get_subject(state):
+            self._open[0].dismiss(None)
+
+
+def _get_subject(state: WalkState | None) -> Subject:
+    """Return the tag, capture ID and capture stage that a confirmation refers to."""
+    if state is None:
+        return None, None, None
+    if state.shown is None:
+        return state.tag_id, None, None
+    return state.tag_id, state.shown.id, state.shown.stage
+
+
+def format_date_question(day: DateChange) -> str:
+    """Return the question to ask when the date changes during a visit."""
+    visit_date = format_day(day.visit_date)
+    now = format_day(day.now)
+    return (
+        f"This walk is dated {visit_date}, but today is {now}. Start a new visit for {now}?"
+        f" Press N to continue the visit of {visit_date}."
+    )
+
+
+def _format_correction_hint() -> str:
+    return "You can correct visit dates in Setup."
+
+
+class DatePrompts:
+    """The dialogs that check the date before and during a visit."""
+
+    def __init__(
+        self,
+        app: App[None],
+        setup: WalkSetup,
+        open_visit: Callable[[date, Notice | None], None],
+        announce: Callable[[Notice], None],
+    ) -> None:
+        """Create the prompts. `open_visit` starts a day's walk with an optional first message."""
+        self._app = app
+        self._setup = setup
+        self._open_visit = open_visit
+        self._announce = announce
+        self._asking = False
+
+    def confirm_and_open_visit(self) -> None:
+        """Open a visit after confirming an implausible season or date."""
+
+        def answered(yes: bool | None) -> None:
+            if yes:
+                self._confirm_date()
+            else:
+                self._announce(Notice("Choose or create a block for this season.", bad=True))
+
+        if (warning := self._setup.get_season_warning()) is None:
+            self._confirm_date()
+        else:
+            self._app.push_screen(ConfirmDialog(warning), answered)
+
+    def ask_if_date_changed(self) -> None:
+        """Ask whether to start a new visit if the date has changed and no question is open."""
+        try:
+            day = self._setup.check_date()
+        except StorageError:
+            return  # The next capture asks again.
+        if day is None or self._asking:
+            return
+
+        def answered(yes: bool | None) -> None:
+            self._asking = False
+            if yes:
+                self._open_visit(self._setup.today(), None)
+            else:
+                self._announce(Notice(f"{self._setup.keep_day()} {_format_correction_hint()}"))
+
+        self._asking = True
+        self._app.push_screen(ConfirmDialog(format_date_question(day)), answered)
+
+    def _confirm_date(self) -> None:
+        """Open today's visit, first asking for the right date if the clock is implausible.
+
+        Every answer opens a visit.
+        """
+        today = self._setup.today()
+
+        def answered(yes: bool | None) -> None:
+            if yes:
+                self._open_visit(today, None)
+            else:
+                self._app.push_screen(
+                    FormDialog("What is today's date?", [DATE_FIELD], answers.parse_day), given
+                )
+
+        def given(day: date | None) -> None:
+            notice = Notice(
+                f"The visit is dated {today}, according to the clock. {_format_correction_hint()}",
+                bad=True,
+            )
+            self._open_visit(day or today, notice if day is None else None)
+
+        if (warning := self._setup.get_clock_warning()) is None:
+            self._open_visit(today, None)
+        else:
+            self._app.push_screen(ConfirmDialog(warning), answered)

@@ -1,0 +1,123 @@
+"""Startup of the app on this machine's camera and data folder, with recovery if needed."""
+
+import os
+from collections.abc import Sequence
+from functools import cache, partial
+from pathlib import Path
+
+from fieldcam.camera.discovery import CameraFinder
+from fieldcam.camera.gps import find_receiver
+from fieldcam.camera.interface import StereoCamera
+from fieldcam.camera.rig.device import camera_log
+from fieldcam.errors import (
+    CameraUnpluggedError,
+    CorruptDatabaseError,
+    MissingImagesError,
+    MissingRowsError,
+    StorageError,
+)
+from fieldcam.season.queries.calibration import LatestCalibration
+from fieldcam.storage.store.folder import remember_camera
+from fieldcam.storage.store.recovery import check_images, recover, run_startup_check
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
+from fieldcam.types import DataKind
+from fieldcam.types.state import WorkerConfig
+from fieldcam.ui.tui.dialogs.startup import (
+    confirm_missing_images,
+    confirm_recovery,
+)
+from fieldcam.ui.tui.runner import run_app
+from fieldcam.ui.tui.start_options import StartOptions, expects_camera
+from fieldcam.ui.web.addresses import ListenAddress
+from fieldcam.vision.model_registry import Models
+from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig
+from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.setup import WalkSetup
+
+
+def launch_app(
+    path: Path,
+    models: Models | None,
+    problems: Sequence[str] = (),
+    viewfinder: ListenAddress | None = None,
+) -> bool:
+    """Run the app on a data folder until the user quits, after offering recovery if needed.
+
+    Args:
+        path: The data folder, which need not exist.
+        models: The verified networks, or None if they are missing or corrupted.
+        problems: Messages to show first, in addition to the findings of the startup check.
+        viewfinder: The address on which to serve the viewfinder from the start.
+
+    Returns:
+        Whether the user left the app to see the demo.
+
+    Raises:
+        StorageError: If the folder is damaged, and the user declines to recover it or to go on.
+    """
+    lines: list[str] = []
+    try:
+        check_images(path)
+    except (MissingRowsError, CorruptDatabaseError) as error:
+        lines = _offer_recovery(path, error)
+    except MissingImagesError as error:
+        if not confirm_missing_images(error):
+            raise
+    try:
+        return _run_on_folder(path, models, [*problems, *lines], viewfinder)
+    except CorruptDatabaseError as error:
+        return _run_on_folder(path, models, [*problems, *_offer_recovery(path, error)], viewfinder)
+
+
+def _run_on_folder(
+    path: Path, models: Models | None, problems: Sequence[str], viewfinder: ListenAddress | None
+) -> bool:
+    has_camera = expects_camera(path)
+    with open_with_tables(path, DataKind.FIELD) as store, camera_log(path / "logs"):
+        lines = [*problems, *run_startup_check(store)]
+        setup = WalkSetup(store)
+        analysis = WorkerConfig(None, data=path)
+
+        @cache
+        def configure_camera() -> WalkConfig:
+            return WalkConfig(
+                CameraFinder(path).open,
+                analysis,
+                calibration=LatestCalibration(store),
+                find_gps=partial(find_receiver, os.environ),
+            )
+
+        def start_camera(listener: Listener) -> LiveWalk:
+            return _start_walk(configure_camera(), store, setup, listener)
+
+        start_calipers = partial(_start_walk, WalkConfig(_open_no_camera, analysis), store, setup)
+        start_options = StartOptions(path, start_calipers, has_camera)
+        if has_camera:
+            remember_camera(path, has_camera=True)
+            setup.resume()
+        return run_app(
+            start_camera,
+            lines,
+            models=models,
+            setup=setup,
+            start_options=start_options,
+            data=path,
+            viewfinder=viewfinder,
+        )
+
+
+def _open_no_camera() -> StereoCamera:
+    raise CameraUnpluggedError("This computer has no camera.")
+
+
+def _start_walk(config: WalkConfig, store: Store, setup: WalkSetup, listener: Listener) -> LiveWalk:
+    assert setup.visit is not None  # The app starts a walk only once a visit is open.
+    return config.start_walk(store, setup.visit, listener, setup)
+
+
+def _offer_recovery(path: Path, error: StorageError) -> list[str]:
+    """Offer recovery and return its messages, raising `error` if the operator declines."""
+    if not confirm_recovery(error):
+        raise error
+    return recover(path)

@@ -1,0 +1,297 @@
+"""The Route screen, with the state of each cluster today and a summary of each visit."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import timedelta
+from functools import partial
+from itertools import groupby
+from statistics import mean
+from typing import ClassVar
+
+from rich.text import Text
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+from textual.containers import Container, Horizontal, Vertical
+from textual.coordinate import Coordinate
+from textual.widgets import DataTable
+
+from fieldcam._util.text import format_count, format_optional
+from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.visit import format_unfinished
+from fieldcam.season.queries.history import BlockDay, ClusterHistory, load_block_days, load_history
+from fieldcam.types import ScanState, Stop
+from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.tui.keys import MENU_BINDING
+from fieldcam.ui.tui.screens.base import Page
+from fieldcam.ui.tui.screens.cluster_screen import NO_PHOTO
+from fieldcam.ui.tui.text.walk import Band, build_end_band
+from fieldcam.ui.tui.widgets.basic import (
+    BandPanel,
+    Cell,
+    PlainText,
+    Table,
+    TopBar,
+    set_titles,
+    titled,
+)
+from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
+from fieldcam.ui.tui.widgets.scan import FruitletTable
+from fieldcam.ui.tui.widgets.sketch import sketch_photo
+from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.workflows.walk.interface import Walk
+
+SYMBOLS = {
+    ScanState.TODO: ("○", "$foreground"),
+    ScanState.WAITING: ("●", "$primary"),
+    ScanState.SKIPPED: ("-", "$secondary"),
+    ScanState.MEASURED: ("✓", "$success"),
+    ScanState.BARE: ("✓", "$success"),
+}
+RETAKE = "✗", "$error"
+CHECK = "?", "$warning"
+MAX_ROW_HEIGHT = 4
+LEGEND = "✓ done  ? check  ● waiting  ○ to do  ✗ retake  - skipped  # count"
+COUNT_TODAY = "To enter a count, select a cluster with # and press V."
+COUNT_NEXT_TIME = "On the next visit, count the fruitlets of the clusters with #."
+VISIT_HEADINGS = (
+    "<visit",
+    "done",
+    "skipped",
+    "retaken",
+    "pending",
+    "sizes",
+    "mm",
+    "minutes",
+    "s/cluster",
+)
+
+
+class Grid(Table, can_focus=True):
+    """A table in which the arrow keys select a cell, and whose cells grow to fill it."""
+
+    def on_resize(self) -> None:
+        """Fit the cells to the new size."""
+        self._refill()
+
+    def _refill(self) -> None:
+        headings, rows = self._content
+        width, height = self.content_size
+        room = width - max((len(row[0][0]) for row in rows), default=0) - 2 * len(headings) - 5
+        row_height = min(max((height - 1) // max(len(rows), 1), 1), MAX_ROW_HEIGHT)
+        self.cell_size = room // max(len(headings) - 1, 1), row_height
+        super()._refill()
+
+    def _to_text(self, cell: Cell, heading: str) -> Text:
+        width, height = self.cell_size
+        text = super()._to_text(cell, heading)
+        beside = text.plain.replace("\n ", "")
+        text.plain = beside if height == 1 and len(beside) <= width else text.plain
+        return text
+
+
+class RouteScreen(Page):
+    """A grid with a row for each tree and a cell for each cluster, above the block's visits."""
+
+    TITLE = "Route"
+    about = (
+        "Select a cluster with the arrow keys. Enter goes there, and V shows its photos.\n"
+        "C leads through the lists that need a check."
+    )
+    DATA_ACTIONS = frozenset({"undo"})
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("escape,o", "app.leave_page", "Back", tooltip="Back to the walk"),
+        Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
+        Binding("v", "photos", "Photos", tooltip="The cluster's photos and matches"),
+        Binding("c", "check", "Check", show=False, tooltip="Go through the lists to check"),
+        Binding("u", "undo", "Undo", tooltip="Undo the last step"),
+        Binding("e", "app.set_up", "Setup", tooltip="Setup: block, route, sprays"),
+        Binding("i", "app.device", "Device", tooltip="Device: camera, disk, sync"),
+        MENU_BINDING,
+    ]
+
+    def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
+        super().__init__(walk, state)
+        self._tags: dict[Coordinate, int] = {}
+        self._today: BlockDay | None = None
+        self._unchecked = 0
+        """The number of lists of all visits that need a check."""
+
+    def body(self) -> ComposeResult:
+        """Yield the grid, the selected cluster and the visits."""
+        grid = Grid("trees")
+        grid.cursor_type = "cell"
+        grid.show_cursor = True
+        grid.fixed_columns = 1
+        grid.border_subtitle = LEGEND
+        yield BandPanel()
+        with Horizontal(id="findings"):
+            yield titled(grid, "Clusters, with sized/all fruitlets")
+            with Vertical(id="preview"):
+                yield titled(FruitletTable("fruitlets"), "Fruitlets")
+                with titled(Container(id="photo-panel"), "Photo"):
+                    yield create_picture(self.appearance, "photo")
+        yield titled(Table("visits"), "Visits")
+        yield PlainText(id="message")
+
+    def show(self, state: WalkState) -> None:
+        """Display the route's current state, and load the block's visits."""
+        super().show(state)
+        self.query_one(TopBar).show_progress(state)
+        self._fill_grid(state)
+        self.load_in_background(
+            partial(load_block_days, state.season), partial(self._show_days, state)
+        )
+
+    def _fill_grid(self, state: WalkState) -> None:
+        trees = [list(stops) for _, stops in groupby(state.route.stops, key=lambda stop: stop.tree)]
+        grid = self.query_one(Grid)
+        is_first = not self._tags
+        longest = max(map(len, trees), default=0)
+        self._tags = {}
+        rows = []
+        today = self._today
+        unchecked, tallies = (today.unchecked, today.tallies) if today else (frozenset(), {})
+        is_adequate = today.is_adequate if today else {}
+        to_count = _list_to_count(state)
+        for row, stops in enumerate(trees):
+            cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
+            for stop in stops:
+                symbol, color = _choose_symbol(stop, is_adequate.get(stop.tag_id), unchecked)
+                style = f"{color} bold" if stop.tag_id == state.tag_id else color
+                self._tags[Coordinate(row, len(cells))] = stop.tag_id
+                tally = "\n  {}/{}".format(*tallies[stop.tag_id]) if stop.tag_id in tallies else ""
+                if stop.state is ScanState.BARE:
+                    tally = "\n  bare"
+                name = f"{stop.tag_id}#" if stop.tag_id in to_count else str(stop.tag_id)
+                cells.append((f"{symbol} {name:<3}{tally}", style))
+            rows.append([*cells, *[""] * (longest - len(stops))])
+        grid.fill(["<tree", *["<"] * longest], rows)
+        self.query_one(BandPanel).show(_build_band(state, self._unchecked, is_adequate))
+        if is_first and self._tags:
+            here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)
+            grid.move_cursor(row=here.row, column=here.column)
+
+    def _show_days(self, state: WalkState, days: tuple[BlockDay, ...]) -> None:
+        self.query_one("#visits", Table).fill(VISIT_HEADINGS, map(_format_visit, days))
+        self._today = next((day for day in days if day.day == state.day), None)
+        self._unchecked = sum(len(day.unchecked) for day in days)
+        self._fill_grid(state)
+
+    @property
+    def _selected(self) -> int | None:
+        return self._tags.get(self.query_one(Grid).cursor_coordinate)
+
+    def on_data_table_cell_highlighted(self, event: DataTable.CellHighlighted) -> None:
+        """Load the selected cluster's last visit, if there is room for them."""
+        if self.state is not None and self._selected is not None and self.has_class("-wide"):
+            load = partial(load_history, self.state, self._selected, None)
+            self.load_in_background(load, self._show_cluster, group="cluster")
+
+    def _show_cluster(self, history: ClusterHistory) -> None:
+        day = history.shown.capture.day if history.shown else None
+        table = self.query_one(FruitletTable)
+        table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
+        table.show(history.fruitlets)
+        photo = sketch_photo(history.shown, Tone.GOOD)
+        picture, panel = self.query_one(Picture), self.query_one("#photo-panel")
+        if history.comparison is not None and picture.can_show_strip:
+            strip = StripSketch(history.comparison, fallback=photo)
+            self.add_class("-strip")
+            picture.draw(strip, NO_PHOTO)
+            set_titles(panel, f"Tag {history.tag_id}, {strip.title}", strip.units)
+        else:
+            self.remove_class("-strip")
+            picture.draw(photo, NO_PHOTO)
+            set_titles(panel, "Photo")
+
+    def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
+        """Go to the cluster that was clicked while selected."""
+        self.action_go()
+
+    def action_go(self) -> None:
+        """Move the walk to the selected cluster and close the screen."""
+        if self._selected is not None:
+            self.walk.do(go_to, self._selected)
+            self.app.pop_screen()
+
+    async def action_photos(self) -> None:
+        """Open the Cluster screen on the selected cluster."""
+        await self.run_action(f"app.cluster({self._selected})")
+
+    async def action_check(self) -> None:
+        """Open the Check screen on the selected cluster if it needs a check, or else the first."""
+        if self._today is not None and self._selected in self._today.unchecked:
+            await self.run_action(f"app.check({self._selected}, '{self._today.day}')")
+        else:
+            await self.run_action("app.check")
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer a check only in a block that has photos."""
+        can_check = action != "check" or self.app.check_action("check", ())
+        return can_check and super().check_action(action, parameters)
+
+    def action_undo(self) -> None:
+        """Undo the last step."""
+        self.walk.do(undo_last)
+
+
+def _choose_symbol(
+    stop: Stop, is_adequate: bool | None, unchecked: frozenset[int]
+) -> tuple[str, str]:
+    """Return a cluster's symbol and color. `is_adequate` is None if it is not measured."""
+    if is_adequate is False:
+        return RETAKE
+    if stop.tag_id in unchecked:
+        return CHECK
+    if is_adequate and stop.state.is_due:
+        return SYMBOLS[ScanState.MEASURED]  # It was measured on another day of this visit.
+    if stop.state.is_due and stop.has_photos:
+        return RETAKE
+    return SYMBOLS[stop.state]
+
+
+def _list_to_count(state: WalkState) -> frozenset[int]:
+    """Return the chosen clusters that lack their count or, after a first visit, the next visit's.
+
+    A phone's user has no laptop in the orchard, and must note the tags beforehand.
+    """
+    stops = state.route.stops
+    if any(stop.is_to_count or (stop.state.is_due and not stop.has_photos) for stop in stops):
+        return frozenset(stop.tag_id for stop in stops if stop.is_to_count and stop.counted is None)
+    return state.season.choose_clusters_to_count(state.day + timedelta(days=MIN_DAYS))
+
+
+def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool]) -> Band:
+    """Return the band that says what is left to do. At the end, it is the Walk screen's."""
+    route = state.route
+    left = sum(not is_adequate.get(stop.tag_id, stop.state.is_settled) for stop in route.stops)
+    asked = f"{format_count(unchecked, 'list')} to check: press C."
+    if not route.stops:
+        return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")
+    if left:
+        sentence = asked if unchecked else "Select a cluster and press Enter to go there."
+        return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
+    band = build_end_band(state)
+    sentences = [format_unfinished(route), asked if unchecked else ""]
+    if not any(sentences):
+        sentences.append(band.sentence)
+    if _list_to_count(state):
+        is_today = any(stop.is_to_count for stop in route.stops)
+        sentences.append(COUNT_TODAY if is_today else COUNT_NEXT_TIME)
+    return replace(band, sentence=" ".join(filter(None, sentences)))
+
+
+def _format_visit(day: BlockDay) -> tuple[str, ...]:
+    """Return a visit's cells under `VISIT_HEADINGS`."""
+    counts = day.finished, day.skipped, day.retaken, day.unanalyzed, len(day.sizes_mm)
+    return (
+        format_day(day.day),
+        *map(str, counts),
+        format_optional(mean(day.sizes_mm) if day.sizes_mm else None, ".1f"),
+        format_optional(day.times.duration_s and day.times.duration_s / 60, ".0f"),
+        format_optional(day.times.median_s, ".0f"),
+    )

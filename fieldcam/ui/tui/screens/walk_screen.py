@@ -1,0 +1,375 @@
+"""The Walk screen, with the live preview, the next step and the check of each list."""
+
+import math
+from collections.abc import Callable
+from functools import partial
+from time import monotonic
+from typing import ClassVar, cast
+
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+
+from fieldcam.season.commands import captures, navigation, scan_progress
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.undo import redo
+from fieldcam.season.queries.checks import ListPhotos, load_list_photos
+from fieldcam.season.queries.history import load_last_photo
+from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.state import CameraState
+from fieldcam.ui.tui.appearance import Switch, Tone
+from fieldcam.ui.tui.base_app import BaseApp
+from fieldcam.ui.tui.dialogs.basic import PresetDialog, TextDialog
+from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets
+from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
+from fieldcam.ui.tui.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu, make_configurable
+from fieldcam.ui.tui.screens.base import RoutePage
+from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CHECK_GROUP, CheckingPage
+from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.tui.text.check import format_tally
+from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.tui.walk_view import WalkView
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
+from fieldcam.ui.tui.widgets.check import CheckPanel
+from fieldcam.ui.tui.widgets.scan import ScanPanel
+from fieldcam.workflows.walk.interface import Walk
+from fieldcam.workflows.walk.messages import ConfirmationRequested, Listener, Previewed
+from fieldcam.workflows.walk.previews import LIVE_S
+
+PROBLEM_S = 10.0
+WATCH_EVERY_S = 0.2
+"""How often the screen checks that its live picture is current."""
+NEED_A_PHOTO = ("retake", "correct_tag", "finish")
+
+
+class WalkScreen(RoutePage, CheckingPage):
+    """The main screen. The walk runs by itself while it is on top, and keys only correct it."""
+
+    TITLE = "Walk"
+    about = (
+        "Aim at a tag from the front. At the tone, draw one oval around the cluster."
+        "\nThen check its list on the picture, or aim at the next tag."
+    )
+    skip_hint = "scan it instead."
+    follows_camera = True
+    DATA_ACTIONS = frozenset(
+        {"shoot", "finish", "retake", "control", "undo", "redo", "next_tree", "start_again"}
+    )
+    BINDINGS: ClassVar[list[BindingType]] = [
+        SHUTTER_BINDING,
+        *make_configurable(
+            Binding("enter", "finish", "Finish", tooltip="Finish the scan and go on"),
+            Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
+            Binding("c", "check", "Check", tooltip="Check the list"),
+            Binding("u", "undo", "Undo", tooltip="Undo the last step"),
+            Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
+            Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
+            MENU_BINDING,
+            bind_to_menu("Skip", "skip", "Skip this cluster today"),
+            bind_to_menu("Start again", "start_again", "Start this cluster again"),
+            bind_to_menu("Next tree", "next_tree", "Next tree"),
+            bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),
+            bind_to_menu("Note", "note", "Note on the photo"),
+            bind_to_menu("Automatic", "automatic", "Automatic photos on, off"),
+            bind_to_menu("Previous tag", "step(-1)", "Previous tag"),
+            bind_to_menu("Next tag", "step(1)", "Next tag"),
+        ),
+        *CHECK_BINDINGS,
+        Binding("escape", "back", "Back", show=False),
+    ]
+
+    def __init__(
+        self,
+        walk: Walk,
+        play: Callable[[Tune, str], None],
+        ask: Listener,
+        on_change: Callable[[], None],
+    ) -> None:
+        """Create the screen.
+
+        Args:
+            walk: The running walk.
+            play: Is called whenever the band asks for something new.
+            ask: Receives the screen's own requests for confirmation.
+            on_change: Is called whenever `view` or `notice` is replaced.
+        """
+        super().__init__(walk, None, on_change)
+        self._play = play
+        self._ask = ask
+        self.view: WalkView | None = None
+        """What the screen shows, or None before the first state."""
+        self.is_paused = False
+        self._wants_preview = True
+        self._unsaved = ""
+        self._frame: Previewed | None = None
+        self._frame_due_s = math.inf
+        """When the next frame is overdue. Some rigs never send one, so the first has no limit."""
+        self._is_picture_lost = False
+        self._last: DisplayedCapture | None = None
+        """The photo of the last visit, possibly of the previous cluster."""
+        self._loaded_for: WalkState | None = None
+        self._photos: ListPhotos | None = None
+        """The photos that were loaded last for the check, possibly of an earlier state."""
+        self._requested: object = None
+        """What the last request for those photos depended on."""
+        self._wants_check: bool | None = None
+        """Whether the operator has opened this list's check or put it away, if either."""
+        self._heard: object = None
+        self._expiry_s = math.inf
+        self._offered: object = None
+        """What the footer's keys last depended on."""
+
+    def body(self) -> ComposeResult:
+        """Yield the band, the scan, the check that replaces it, and the status line."""
+        yield BandPanel()
+        yield ScanPanel(self.appearance)
+        yield CheckPanel(self.appearance)
+        yield self._viewfinder_line
+        yield PlainText(id="message")
+
+    def on_mount(self) -> None:
+        """Watch the live picture here, because any of the walk's threads may hang."""
+        self.set_interval(WATCH_EVERY_S, self._watch_picture)
+
+    def _watch_picture(self) -> None:
+        """Remove a frame that has expired, and report it if the camera owes another."""
+        now_s = monotonic()
+        is_ready = self.state is not None and self.state.camera is CameraState.READY
+        if not (is_ready and self._wants_preview and self.is_active):
+            self._frame_due_s = max(self._frame_due_s, now_s + LIVE_S)
+        has_expired = self._frame is not None and now_s > self._frame.expires_s
+        if has_expired:
+            self._frame = None
+        is_lost = now_s > self._frame_due_s
+        if has_expired or is_lost != self._is_picture_lost:
+            self._is_picture_lost = is_lost
+            self.redraw()
+
+    def on_screen_resume(self) -> None:
+        """Start the live preview, and with it the hands-free walk."""
+        switches = cast(BaseApp[None], self.app).switches
+        self.walk.set_preview(self._wants_preview, Switch.MANUAL_SHUTTER not in switches)
+
+    def on_screen_suspend(self) -> None:
+        """Stop the live preview, so that nothing happens behind another screen."""
+        if not isinstance(self.app.screen, WalkQuestion):
+            self.walk.set_preview(False)
+
+    def toggle_pause(self, stops_preview: bool = True) -> None:
+        """Pause the hands-free walk, or resume it. Stopping the preview ends a pass."""
+        self.is_paused = not self.is_paused
+        self._wants_preview = not (self.is_paused and stops_preview)
+        if not self._wants_preview:
+            self._frame = None
+        self.on_screen_resume()
+        self.redraw()
+
+    def show(self, state: WalkState) -> None:
+        """Display a new state, and load the photo of the cluster's last visit."""
+        if self.state is None or _get_progress(self.state) != _get_progress(state):
+            self._wants_check = None
+        if self.state is not None and _is_lost(self.state) and not _is_lost(state):
+            self._heard = None  # A second loss must be heard too.
+        super().show(state)
+        if _is_lost(state):
+            self._frame = None  # An old frame must not appear to be live.
+        self.redraw()
+        loaded = self._loaded_for
+        is_loaded = loaded and loaded.tag_id == state.tag_id and loaded.season is state.season
+        if state.tag_id is not None and not is_loaded and not (self.last and state.shown):
+            load = partial(load_last_photo, state.season, state.tag_id, state.day)
+            self.load_in_background(load, partial(self._set_last, state))
+
+    def show_preview(self, frame: Previewed) -> None:
+        """Display a live frame, and drop a complaint that nobody has a hand free to dismiss."""
+        if monotonic() > self._expiry_s:
+            super().show_notice(Notice(""))
+            self._expiry_s = math.inf
+        if self._is_picture_lost:
+            self._is_picture_lost = False
+            self._heard = None  # A second loss must be heard too.
+        self._frame = frame if self._wants_preview else None
+        self._frame_due_s = frame.expires_s
+        self.redraw(is_frame=True)
+
+    def show_notice(self, notice: Notice) -> None:
+        """Show a status message, or put it in the band if something was not saved."""
+        # Neither the end of the pass, nor an earlier photo's verdict, nor a refusal may hide it.
+        is_success = notice.tune is Tune.PHOTO or not (notice.is_routine or notice.bad)
+        unsaved = self._unsaved
+        if notice.unsaved or is_success:
+            self._unsaved = notice.text if notice.unsaved else ""
+        if not (notice.unsaved or notice.is_routine):
+            super().show_notice(notice)
+            self._expiry_s = monotonic() + PROBLEM_S if notice.bad else math.inf
+        if self._unsaved != unsaved:
+            self.redraw()
+        else:
+            self._report_change()
+
+    @property
+    def last(self) -> DisplayedCapture | None:
+        """The current cluster's photo of its last visit, or None if it has none or is loading."""
+        last = self._last
+        state = self.state
+        if last is None or state is None or last.capture.tag_id != state.tag_id:
+            return None
+        return last.with_list(state.fruitlets)
+
+    def _set_last(self, state: WalkState, last: DisplayedCapture | None) -> None:
+        self._loaded_for = state
+        self._last = last
+        self.redraw()
+
+    def _request_photos(self, state: WalkState) -> None:
+        """Load the current list's photos in the background, unless that was done for this state."""
+        wanted = state.season, state.tag_id, state.day
+        if state.tag_id is not None and wanted != self._requested:
+            self._requested = wanted
+            load = partial(load_list_photos, state.season, state.tag_id, state.day, state.fruitlets)
+            self.load_in_background(load, self._set_photos, group=CHECK_GROUP)
+
+    def _set_photos(self, photos: ListPhotos | None) -> None:
+        self._photos = photos
+        self.redraw()
+
+    def _update_check(self, view: WalkView, is_frame: bool) -> None:
+        """Show the check if it is due or wanted, and if its photos are there."""
+        state = view.state
+        is_wanted = view.is_check_due if self._wants_check is None else self._wants_check
+        is_wanted = view.can_check and (is_wanted or self.check.is_busy)
+        if is_wanted:
+            self._request_photos(state)
+        photos = self._photos
+        if photos is not None and photos.shown.listed.used != state.fruitlets.used:
+            photos = None
+        if is_frame and is_wanted and self.check_view is not None:
+            return  # Building the view is too slow to do for each live frame.
+        self.check.show(photos, state.is_at_tree)
+        self.show_check(self.check.build_view() if is_wanted else None)
+
+    def redraw(self, is_frame: bool = False) -> None:
+        """Show the state with the latest frame, and play the band's sound if that is new.
+
+        If `is_frame`, nothing but the frame has changed.
+        """
+        if (state := self.state) is None or not self.children:
+            return
+        view = WalkView(
+            state, self._frame, self._unsaved, self.is_paused, self.last, self._is_picture_lost
+        )
+        self.view = view
+        self._update_check(view, is_frame)
+        self._report_change()
+        band = view.band
+        tally = format_tally(state.fruitlets, self.size.width >= 100)
+        check = self.check_view
+        if check is not None and check.band is not None and band.tone is not Tone.BAD:
+            self.query_one(BandPanel).show(check.band, check.tally)
+        else:
+            self.query_one(BandPanel).show(band, tally)
+        if check is None:
+            self.query_one(ScanPanel).show(view, self._is_watched)
+        offered = check is None, view.can_check, state.shown is None
+        if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
+            self._offered = offered
+            self.refresh_bindings()
+        heard = band.tune, band.speech, state.tag_id, state.shown and state.shown.id
+        if band.tune is not None and heard != self._heard and self.is_active:
+            self._heard = heard
+            self._play(band.tune, band.speech)
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer only the keys that do something now."""
+        if action in NEED_A_PHOTO and (self.state is None or self.state.shown is None):
+            return False
+        if action == "check" and (self.check_view or not (self.view and self.view.can_check)):
+            return False
+        return super().check_action(action, parameters)
+
+    def action_shoot(self) -> None:
+        """Take a photo."""
+        self.walk.shoot()
+
+    def action_automatic(self) -> None:
+        """Turn automatic capture on or off, and remember that."""
+        is_manual = cast(BaseApp[None], self.app).toggle(Switch.MANUAL_SHUTTER)
+        self.on_screen_resume()
+        self.show_notice(Notice(f"Automatic photos are {'off' if is_manual else 'on'}."))
+
+    def action_finish(self) -> None:
+        """Finish the scan with the views that it has, asking first if it needs more.
+
+        Some Bluetooth shutters send Enter, so this never confirms the list.
+        """
+
+        def finish() -> None:
+            self.send(scan_progress.finish_scan)
+
+        state = self.state
+        listed = state.fruitlets if state else FruitletList()
+        if listed.used and listed.next_step not in (NextStep.DONE, NextStep.CONFIRM):
+            self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))
+        else:
+            finish()
+
+    def action_check(self) -> None:
+        """Open the check, although the scan asks for another view or the camera is aiming."""
+        self._wants_check = True
+        self.redraw()
+
+    def action_back(self) -> None:
+        """Close the check's open step, or else put the check away."""
+        if self.check_view is not None and not self.go_back():
+            self._wants_check = False
+            self.redraw()
+
+    def action_redo(self) -> None:
+        """Take back the last undo."""
+        self.send(redo)
+
+    def action_count(self) -> None:
+        """Ask how many fruitlets the operator has counted in the cluster."""
+        if self.state is not None and self.state.tag_id is not None:
+            ask_for_count(self.app, self.walk, self.state.tag_id, self.state.day)
+        else:
+            self.show_notice(Notice("Scan a cluster first.", bad=True))
+
+    def action_retake(self) -> None:
+        """Discard the last pass, or the last single photo."""
+        self.send(captures.retake)
+
+    def action_start_again(self) -> None:
+        """Discard all of today's work on the cluster."""
+        self.send(captures.start_again)
+
+    def action_next_tree(self) -> None:
+        """Move to the next tree."""
+        self.walk.do(navigation.go_to_next_tree)
+
+    def action_note(self) -> None:
+        """Ask for a note on the photo or visit."""
+        subject = "photo" if self.state and self.state.shown else "visit"
+        asked = PresetDialog(f"Note on this {subject}:", load_presets(PresetList.NOTES))
+        self.app.push_screen(asked.get_cached(self.app), self._save_note)
+
+    def action_correct_tag(self) -> None:
+        """Ask for the photo's correct tag."""
+        self.app.push_screen(TextDialog("Which tag is this cluster's?", "integer"), self._save_tag)
+
+    def _save_note(self, text: str | None) -> None:
+        if text is not None:
+            self.walk.do(captures.write_note, text)
+
+    def _save_tag(self, text: str | None) -> None:
+        if text:
+            self.walk.do(captures.correct_tag, int(text))
+
+
+def _is_lost(state: WalkState) -> bool:
+    return state.camera is CameraState.LOST
+
+
+def _get_progress(state: WalkState) -> object:
+    """Return a value that changes when the scan gets a view, asks for one, or is confirmed."""
+    listed = state.fruitlets
+    return state.tag_id, listed.used, listed.next_step.is_move, listed.is_confirmed

@@ -1,0 +1,106 @@
+"""The conversion of walk events into status messages and sounds."""
+
+from dataclasses import dataclass
+
+from fieldcam._util.text import format_count
+from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
+from fieldcam.season.commands.errors import Alternative
+from fieldcam.types import cluster_name
+from fieldcam.types.scans import NextStep
+from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
+from fieldcam.ui.tui.sound import Tune
+from fieldcam.worker.submission import AnalysisFailed, VerdictReady
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.messages import SyncOutcome, SyncResult
+
+
+@dataclass(frozen=True, slots=True)
+class Notice:
+    """A status message for the operator."""
+
+    text: str
+    bad: bool = False
+    tune: Tune | None = None
+    unsaved: bool = False
+    """Whether something could not be written."""
+    is_routine: bool = False
+    """Whether the band says the same, so that it needs no line of its own."""
+
+
+def to_notice(event: messages.Message) -> Notice | None:
+    """Return the notice for an event, or None if it only changes the display."""
+    match event:
+        case messages.Done(text):
+            return Notice(text)
+        case messages.Refused(text, alternative):
+            return Notice(format_refusal(text, alternative), bad=True)
+        case messages.CorruptionFound(text):
+            return Notice(text, bad=True, tune=Tune.TROUBLE)
+        case messages.PositionLost(text) | messages.ProviderFailed(text):
+            return Notice(text, bad=True)
+        case messages.Saved(_, tag_id, duration_ms):
+            text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
+            return Notice(text, tune=Tune.PHOTO, is_routine=True)
+        case PassStarted(tag_id):
+            return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.CIRCLE, is_routine=True)
+        case PassEnded(tag_id, views):
+            text = f"{_format_cluster(tag_id)}: the pass took {format_count(views, 'view')}."
+            return Notice(text, tune=Tune.STOP, is_routine=True)
+        case VerdictReady(_, tag_id, verdict, duration_ms, step):
+            outcome = f"photo {verdict.status}" if step is None else step
+            text = f"{_format_cluster(tag_id)}: {outcome} ({duration_ms / 1000:.1f} s)."
+            if step is NextStep.RETAKE and verdict.reasons:
+                return Notice(f"The photo was not used. {verdict.reasons[0].text}", bad=True)
+            return Notice(text, is_routine=True)
+        case AnalysisFailed(_, tag_id, error):
+            return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.TROUBLE)
+        case messages.CameraReady(missed, notes):
+            last = (f"The last photo was not taken: {missed}",) if missed else ()
+            return Notice(
+                " ".join(("The camera is ready.", *last, *notes)), is_routine=not (last or notes)
+            )
+        case messages.CameraFailed(error, lost=True):
+            return Notice(str(error), bad=True, is_routine=True)
+        case messages.CameraFailed(error) | messages.TaskFailed(error):
+            return Notice(str(error), bad=True, tune=Tune.TROUBLE)
+        case messages.StorageFailed(error):
+            return Notice(f"Not saved: {error}", bad=True, tune=Tune.TROUBLE, unsaved=True)
+        case messages.SyncEnded(results):
+            message = " ".join(map(_format_sync_result, results))
+            if any(result.outcome is SyncOutcome.FAILED for result in results):
+                return Notice(message, bad=True, tune=Tune.TROUBLE)
+            return Notice(message)
+        case _:
+            return None
+
+
+def _format_sync_result(result: SyncResult) -> str:
+    """Return a sentence on how a sync to one remote ended."""
+    sent = format_count(result.photos, "photo")
+    outcome = {
+        SyncOutcome.SENT: f"finished and sent {sent}.",
+        SyncOutcome.NO_NEW_PHOTOS: "finished. There were no new photos.",
+        SyncOutcome.FAILED: f"failed: {result.error}",
+        SyncOutcome.CANCELED: "was canceled. Start it again on the Device screen.",
+    }[result.outcome]
+    return f"Sync to {result.target} {outcome}"
+
+
+def format_refusal(text: str, alternative: Alternative | None) -> str:
+    """Format the reason why a command was refused, with the keys that help."""
+    return text if alternative is None else f"{text} {_format_alternative(alternative)}."
+
+
+def _format_alternative(alternative: Alternative) -> str:
+    """Return the key hint that tells the operator what to do instead of a refused command."""
+    set_tag = f"{format_menu_hint('Tag')} to set the tag"
+    retake = f"Press {get_key_label('R')} to retake the photo"
+    return {
+        Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake[0].lower()}{retake[1:]}",
+        Alternative.RETAKE_OR_SET_TAG: f"{retake}, or {set_tag[0].lower()}{set_tag[1:]}",
+        Alternative.ASSIGN_TREES: ("Choose Route in Setup to import a CSV file"),
+    }[alternative]
+
+
+def _format_cluster(tag_id: int | None) -> str:
+    return "New tag" if tag_id is None else cluster_name(tag_id).capitalize()

@@ -1,0 +1,313 @@
+"""The band of a walk: its state and the next action, as words, color and sound."""
+
+from dataclasses import dataclass, replace
+
+from fieldcam._util.text import format_count
+from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
+from fieldcam.season.commands.visit import format_tags, format_unfinished
+from fieldcam.types import Answer, Presence, ScanState, Status
+from fieldcam.types.aiming import Cue, Guide
+from fieldcam.types.scans import FIRST_VISIT_VIEWS, FruitletList, NextStep
+from fieldcam.types.state import AnalysisState, CameraState
+from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
+from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.tui.text.check import format_reason, format_tally, name_unsettled
+
+ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
+
+
+@dataclass(frozen=True, slots=True)
+class Band:
+    """A state and what to do about it."""
+
+    tone: Tone
+    headline: str
+    """A symbol and a word or two."""
+    sentence: str
+    badge: str = ""
+    """What the picture shows in large letters."""
+    tune: Tune | None = None
+    speech: str = ""
+    is_result: bool = False
+    """Whether the scan needs no more views, so that the operator can check its fruitlets."""
+
+
+NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has started on the laptop.")
+
+
+def build_band(
+    state: WalkState,
+    cue: Cue | None,
+    unsaved: str = "",
+    is_paused: bool = False,
+    is_picture_lost: bool = False,
+) -> Band:
+    """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
+    if (trouble := _find_trouble(state, unsaved, is_picture_lost)) is not None:
+        return trouble
+    band = _describe_scan(state, cue)
+    if not is_paused:
+        return band
+    if band.is_result:
+        return replace(band, sentence=f"Paused. {band.sentence}")
+    return Band(Tone.PLAIN, "○ PAUSED", f"{format_resume_hint()} to go on.")
+
+
+def build_question_band(question: str) -> Band:
+    """Return the band for a question that a command asks."""
+    return Band(Tone.ASK, "? CONFIRM", question)
+
+
+def build_covered_band(state: WalkState, cover: str) -> Band:
+    """Return the band of a walk that waits behind `cover`, such as "the Growth screen"."""
+    if state.route.is_complete and state.route.planned:
+        return Band(Tone.GOOD, "✓ ALL DONE", f"The laptop shows {cover}.")
+    return Band(Tone.PLAIN, "○ PAUSED", f"The walk waits while the laptop shows {cover}.")
+
+
+def build_check_band(listed: FruitletList) -> Band:
+    """Return the band for a list that a person should check."""
+    sentence = format_reason(listed)
+    return Band(Tone.ASK, "? CHECK", sentence, "", Tune.QUESTION, "check", is_result=True)
+
+
+def format_resume_hint() -> str:
+    """Say how to end a pause."""
+    return format_menu_hint("Pause")
+
+
+def format_picture_hint(is_wide: bool) -> str:
+    """Say in one line how to see the picture in a terminal without graphics."""
+    if is_wide:
+        return f"{format_menu_hint('Viewfinder')} to see the picture"
+    return f"Picture: press {get_key_label('/')}, Viewfinder"
+
+
+def format_progress(state: WalkState) -> str:
+    """Format how many clusters are finished, and any photos that are waiting or have failed."""
+    stops = state.route.stops
+    notes = (
+        f"{sum(stop.state.is_settled for stop in stops)} of {len(stops)}" if stops else "",
+        f"{state.waiting} waiting" if state.waiting > 1 else "",
+        f"{state.failed} failed" if state.failed else "",
+        "no GPS" if state.gps and state.gps.error else "",
+    )
+    return ", ".join(filter(None, notes))
+
+
+def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
+    """Return the band of a walk that nothing stops."""
+    band = _guide_aim(state, cue) or _find_activity(state)
+    if band is not None:
+        return band
+    listed = state.fruitlets
+    shown = state.shown
+    if state.tag_id is None and shown is None:
+        return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
+    if listed.is_empty and listed.needs_check and state.scan_state is not ScanState.WAITING:
+        return build_check_band(listed)
+    if state.scan_state is ScanState.SKIPPED:
+        return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
+    if state.scan_state is ScanState.BARE:
+        sentence = f"This cluster has no fruit. {_format_next(state)}"
+        return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", bool(listed.used))
+    if listed.is_interrupted:
+        sentence = (
+            f"Circle tag {state.tag_id} again, or press {get_key_label('Enter')} to keep"
+            f" its {format_count(len(listed.used), 'view')}."
+        )
+        return Band(Tone.ASK, "○ INCOMPLETE", sentence)
+    views = [] if state.tag_id is None else state.season.get_scan(state.tag_id, state.day).views
+    if state.scan_state.is_due and any(view.has_unseen_warning for view in views):
+        sentence = f"An imported photo has a warning. Press {get_key_label('Enter')} to keep it."
+        return Band(Tone.ASK, "? CONFIRM", sentence)
+    if listed.is_confirmed and not listed.needs_check and state.scan_state.is_due:
+        sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
+        return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
+    is_by_hand = state.scan_state is ScanState.MEASURED and not listed.used
+    if is_by_hand or listed.next_step is NextStep.DONE:
+        return _announce_done(state)
+    if listed.next_step is NextStep.CONFIRM:
+        return build_check_band(listed)
+    return _ask_for_view(state, cue)
+
+
+def format_views(listed: FruitletList, is_live: bool = False) -> str:
+    """Format the usable views and, for single photos, how many more are probably needed."""
+    taken = len(listed.used)
+    if is_live or not listed.next_step.is_move:
+        return format_count(taken, "view") if taken else ""
+    is_open = any(row.before is None for row in listed.fruitlets)
+    needed = max(taken + 1, FIRST_VISIT_VIEWS * is_open)
+    return f"{'■ ' * taken}{'□ ' * (needed - taken)}view {taken + 1} of {needed}"
+
+
+def build_end_band(state: WalkState) -> Band:
+    """Return the band for when no cluster is due, listing any unfinished ones."""
+    if rest := format_unfinished(state.route):
+        return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press {get_key_label('O')} to go there.")
+    summary = state.summary
+    sentence = "Walk again in three or more days."
+    if summary is None or summary.visited_before:
+        sentence = f"Press {get_key_label('G')} to see whether to thin again."
+    if summary is not None and summary.overridden_tags:
+        sentence += f" Kept despite a flaw: {format_tags(summary.overridden_tags)}."
+    return Band(Tone.GOOD, "✓ ALL DONE", sentence)
+
+
+def _find_trouble(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band | None:
+    """Return the band for whatever stops the walk, or None."""
+    restart = f"{format_menu_hint('Device')}, then R to restart it."
+    if unsaved:
+        headline = "NOT SAVED"
+        sentence = unsaved
+    elif state.camera is CameraState.LOST:
+        cause = state.camera_error or "The camera is not responding. Check its cable."
+        headline = "NO CAMERA"
+        sentence = f"{cause} Press {get_key_label('M')} to use calipers."
+    elif is_picture_lost:
+        headline = "NO PICTURE"
+        sentence = "The camera sends no usable frames. Check its cable, and use no hub."
+    elif state.analysis.state is AnalysisState.STOPPED:
+        headline = "NO ANALYSIS"
+        sentence = f"The analysis stopped. {restart} Space saves photos."
+    elif state.uncalibrated and state.camera is CameraState.READY:
+        headline = "NO CALIBRATION"
+        sentence = f"{state.uncalibrated} Space saves photos."
+    elif state.shown and state.shown.stage is Stage.FAILED and not _is_dealt_with(state.shown):
+        headline = "NO SIZES"
+        sentence = f"{state.shown.failure} Press Space to try again."
+    else:
+        return None
+    return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.TROUBLE, headline.lower())
+
+
+def _is_dealt_with(shown: DisplayedCapture) -> bool:
+    return shown.capture.is_discarded or shown.capture.is_kept
+
+
+def _find_activity(state: WalkState) -> Band | None:
+    """Return the band for a photo that is being taken or analyzed, or None."""
+    if state.camera is CameraState.EXPOSING:
+        return Band(Tone.BUSY, "● PHOTO", "Hold still.", "● HOLD")
+    if state.shown is None or state.shown.result is not None or _is_dealt_with(state.shown):
+        return None
+    if state.analysis.state is AnalysisState.RESTARTING:
+        return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
+    return Band(Tone.BUSY, "● MEASURING", "The photos are saved. Wait, or walk on.")
+
+
+def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
+    """Return the band for an aim that outranks the scan's own step, or None."""
+    if cue is None:
+        return None
+    name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
+    is_flawed = state.fruitlets.next_step is NextStep.RETAKE and not state.fruitlets.is_interrupted
+    match cue.guide:
+        case Guide.HOLD if is_flawed and state.shown and not _is_dealt_with(state.shown):
+            return None  # The flaw is what the operator needs to know.
+        case Guide.CLOSER:
+            return Band(
+                Tone.ASK, "+ CLOSER", f"{name} is too far.", "+ CLOSER", Tune.CLOSER, "closer"
+            )
+        case Guide.FARTHER:
+            return Band(Tone.ASK, "- BACK", f"{name} is too near.", "- BACK", Tune.FARTHER, "back")
+        case Guide.OTHER_TAG if aimed is not None and aimed.id != state.tag_id:
+            return Band(Tone.BUSY, f"● {name.upper()}", "Keep aiming at it to go to its cluster.")
+        case Guide.FOREIGN_TAG:
+            return Band(Tone.ASK, "! OTHER TAG", f"{name} is not on this route.")
+        case Guide.HOLD if state.fruitlets.used and not state.scan_state.is_due:
+            return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken by itself.", "● HOLD")
+        case Guide.HOLD:
+            return Band(Tone.BUSY, "● HOLD STILL", "Circle when you hear the tone.", "● HOLD")
+        case Guide.CIRCLE:
+            sentence = "Draw one oval around the cluster, and keep aiming at it."
+            return Band(Tone.BUSY, "● CIRCLE", sentence, "● CIRCLE")
+        case Guide.PRESS if state.camera is not CameraState.EXPOSING:
+            return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
+    return None
+
+
+def _announce_done(state: WalkState) -> Band:
+    """Return the band for a scan that needs no more views."""
+    listed = state.fruitlets
+    result = state.shown.result if state.shown else None
+    sized = listed.count(Presence.SIZED)
+    tally = format_tally(listed)
+    parts = [_format_next(state)]
+    if result is not None and result.verdict.status is Status.CONFIRM:
+        parts += [reason.text for reason in result.verdict.reasons]
+    tone = Tone.GOOD if len(parts) == 1 else Tone.ASK
+    badge = tally and f"✓ {tally}"
+    headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
+    if not listed.used:
+        return Band(tone, headline, " ".join(parts))
+    if listed.is_confirmed:
+        parts.insert(0, "Confirmed.")
+    speech = f"{sized}, done"
+    if is_count_due(state):
+        parts.insert(0, f"Count its fruitlets, and press {get_key_label('#')}.")
+        speech += ", count it"
+    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, speech, is_result=True)
+
+
+def is_count_due(state: WalkState) -> bool:
+    """Return whether the current cluster is marked for a count by eye, and has none yet."""
+    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
+    return stop is not None and stop.is_to_count and stop.counted is None
+
+
+def _format_next(state: WalkState) -> str:
+    """Say where to go from the current cluster."""
+    route = state.route
+    here = state.route.find_stop(-1 if state.tag_id is None else state.tag_id)
+    if state.next_tag not in (None, state.tag_id) and (
+        stop := route.find_stop(state.next_tag or 0)
+    ):
+        is_same = here is not None and here.tree == stop.tree
+        tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
+        return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
+    if not route.planned:
+        return f"Aim at the next tag. {format_menu_hint('Next tree')} first if it is on another."
+    return build_end_band(state).sentence
+
+
+def _ask_for_new_tag(state: WalkState, cue: Cue | None) -> Band:
+    tree = f" of tree {state.tree}" if state.tree else ""
+    press = " and press Space" if cue is None else ""
+    return Band(Tone.PLAIN, "○ NEW TAG", f"Aim at a tag{tree}{press} to add it to the route.")
+
+
+def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
+    """Return the band that asks for a scan's first view, a retake or another angle."""
+    listed = state.fruitlets
+    shown = state.shown
+    press = " Then press Space." if cue is None else ""
+    if listed.next_step.is_move:
+        step = listed.next_step
+        arrow = ARROWS[listed.next_step]
+        circle = f"Circle the cluster by {listed.turn_deg}°"
+        reason = f"{circle} to check for hidden fruit."
+        if any(row.answer is Answer.HIDDEN and not row.diameter_mm for row in listed.fruitlets):
+            reason = f"{circle} to find the hidden one."
+        elif listed.unsettled:
+            reason = f"{name_unsettled(listed)} no size yet. {circle}."
+        elif uncertain := [row.number for row in listed.fruitlets if row.is_uncertain]:
+            reason = f"{circle} to confirm number {uncertain[0]}."
+        if cue is not None and cue.guide is Guide.FIND_TAG:
+            reason = f"Keep tag {state.tag_id} in view."
+        headline = f"{arrow} MOVE {step.upper()}"
+        badge = f"{arrow} {step.upper()}"
+        return Band(Tone.ASK, headline, reason + press, badge, Tune(step), step)
+    if shown is None or shown.result is None or shown.capture.is_discarded:
+        count = listed.count_before
+        before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
+        tone = Tone.ASK if state.space_warning else Tone.PLAIN
+        name = "the tag" if state.tag_id is None else f"tag {state.tag_id}"
+        sentence = f"Aim at {name} from the front."
+        press = press and " Space takes the photo."
+        return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
+    flaws = (*(reason.text for reason in shown.result.verdict.reasons[:1]), *state.warnings)
+    sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."
+    return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.TROUBLE, "again")

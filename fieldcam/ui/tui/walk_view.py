@@ -1,0 +1,90 @@
+"""The view model of a walk, which both the Walk screen and the viewfinder page display."""
+
+from dataclasses import dataclass
+from functools import cached_property
+
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
+from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.tui.text.walk import Band, build_band
+from fieldcam.ui.tui.widgets.sketch import (
+    LiveSketch,
+    PhotoSketch,
+    mark_expected,
+    mark_live,
+    sketch_photo,
+)
+from fieldcam.workflows.walk.messages import Previewed
+
+
+@dataclass(frozen=True, eq=False)
+class WalkView:
+    """What the operator should see at one moment, whatever the display."""
+
+    state: WalkState
+    frame: Previewed | None = None
+    """The latest live frame, or None without a preview."""
+    unsaved: str = ""
+    """The error of a write that failed, or an empty string."""
+    is_paused: bool = False
+    last: DisplayedCapture | None = None
+    """The photo of the cluster's last visit."""
+    is_picture_lost: bool = False
+    """Whether the camera is connected, but its live frames have stopped."""
+
+    @property
+    def cue(self) -> Cue | None:
+        """What the live frame shows about the aim."""
+        return None if self.frame is None else self.frame.cue
+
+    @cached_property
+    def band(self) -> Band:
+        """The state and the next action."""
+        return build_band(self.state, self.cue, self.unsaved, self.is_paused, self.is_picture_lost)
+
+    @property
+    def is_aiming(self) -> bool:
+        """Whether the operator needs the live picture more than the last result."""
+        return self.cue is not None and self.cue.guide is not Guide.NOTHING and not self.is_paused
+
+    @property
+    def can_check(self) -> bool:
+        """Whether the current scan has a list to check, and awaits no view or result."""
+        state = self.state
+        if state.tag_id is None or not state.fruitlets.used or state.fruitlets.is_interrupted:
+            return False
+        is_circling = self.cue is not None and self.cue.guide is Guide.CIRCLE
+        return not (is_circling or state.season.get_scan(state.tag_id, state.day).is_analyzing)
+
+    @property
+    def is_check_due(self) -> bool:
+        """Whether the check takes the place of the live picture by itself."""
+        is_result = self.band.is_result and not self.is_aiming
+        return self.can_check and (is_result or self.is_paused)
+
+    @property
+    def gauge(self) -> RangeGauge | None:
+        """The distance to the tag, if it is known."""
+        return None if self.cue is None else self.cue.seen.build_gauge()
+
+    @property
+    def directions(self) -> DirectionMap | None:
+        """The views of the pass that is under way."""
+        if self.cue is None or self.cue.coverage is None:
+            return None
+        return self.cue.coverage.build_map()
+
+    @cached_property
+    def live(self) -> LiveSketch | None:
+        """The live picture with its rings."""
+        if self.frame is None:
+            return None
+        is_busy = self.frame.cue.guide is Guide.CIRCLE or self.state.waiting > 0
+        return LiveSketch(self.frame, mark_live(self.frame), is_busy)
+
+    @property
+    def photo(self) -> PhotoSketch | None:
+        """The current cluster's last photo with its rings."""
+        if (shown := self.state.shown) is None:
+            return None
+        return sketch_photo(shown, Tone.GOOD, None, mark_expected(shown, self.state.fruitlets))

@@ -1,0 +1,116 @@
+"""A check on the laptop's screen: the picture, the fruitlet list and the buttons."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from textual.app import ComposeResult
+from textual.containers import Container, Horizontal, Vertical
+from textual.message import Message
+from textual.widgets import Button
+
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.report.photos import Ring
+from fieldcam.ui.tui.appearance import FILLS, Appearance, Tone
+from fieldcam.ui.tui.list_check import Action, CheckView, Control
+from fieldcam.ui.tui.widgets.basic import BigButton, set_titles, titled
+from fieldcam.ui.tui.widgets.pictures import create_picture
+from fieldcam.ui.tui.widgets.scan import FruitletTable
+from fieldcam.ui.tui.widgets.strip import StripSketch
+
+MAX_BUTTONS = 10
+KEYLESS_LABELS = Control.LEFT, Control.RIGHT, Control.SMALLER, Control.LARGER
+"""The actions whose label is a picture of their key."""
+
+
+class CheckPanel(Vertical):
+    """The display of a `CheckView`."""
+
+    @dataclass
+    class Pressed(Message):
+        """The message that an action's button was clicked."""
+
+        action: Action
+
+    def __init__(self, appearance: Appearance) -> None:
+        super().__init__()
+        self._picture = create_picture(appearance, "check-picture")
+        # A diagram cannot show a fruit that has no ring, so pointing and fitting use a mosaic.
+        self._photo = create_picture(appearance, "check-photo", needs_photo=True)
+        self._earlier = create_picture(appearance, "check-earlier")
+        self._panel = Container(self._picture, self._photo, id="check-panel")
+        self._earlier_panel = Container(self._earlier, id="earlier-panel")
+        self._table = FruitletTable("checked")
+        self._buttons = [BigButton() for _ in range(MAX_BUTTONS)]
+        self._actions: list[Action] = []
+
+    def compose(self) -> ComposeResult:
+        """Yield the last visit's picture, which is mostly hidden, and then the rest."""
+        with Horizontal(id="check-pictures"):
+            yield titled(self._earlier_panel, "")
+            yield titled(self._panel, "")
+            yield titled(self._table, "Fruitlets")
+        yield Horizontal(*self._buttons, id="check-buttons")
+
+    @property
+    def has_pixels(self) -> bool:
+        """Whether the terminal shows photos and close-ups, and not a diagram."""
+        return self._picture.can_show_strip
+
+    def show(self, view: CheckView, find_key: Callable[[Control], str], hint: str) -> None:
+        """Display a view.
+
+        Args:
+            view: The view.
+            find_key: Returns the name of the key for an action's role.
+            hint: What to say below the picture.
+        """
+        self._table.show(view.listed)
+        self._table.pick(view.chosen)
+        self.set_class(view.earlier is not None, "-comparing")
+        self._earlier.draw(view.earlier)
+        if view.earlier is not None:
+            set_titles(self._earlier_panel, format_day(view.earlier.shown.capture.day))
+        self._draw(view, hint)
+
+        self._actions = [*view.main, *view.others]
+        for action in view.rare:
+            is_close_ups = action.control is Control.CLOSE_UPS and self.has_pixels
+            if is_close_ups or action.control is Control.REOPEN:
+                self._actions.append(action)
+        self._actions = self._actions[: MAX_BUTTONS - len(view.steps)] + list(view.steps)
+        for index, button in enumerate(self._buttons):
+            button.display = index < len(self._actions)
+        for button, action in zip(self._buttons, self._actions, strict=False):
+            label = action.label
+            if action.control is not None and action.control not in KEYLESS_LABELS:
+                label = f"{find_key(action.control)} {label}"
+            if button.label != label:
+                button.label = label
+                button.refresh(layout=True)  # Otherwise, it keeps the width of its last label.
+            button.set_class(action in view.main, "-main")
+
+    def _draw(self, view: CheckView, hint: str) -> None:
+        sketch = view.sketch
+        if view.circle is not None:
+            ring = Ring(view.circle, "", FILLS[Tone.ASK])
+            sketch = replace(sketch, marks=replace(sketch.marks, rings=(ring,)))
+        needs_photo = view.circle is not None or sketch.marks.crosshair_px is not None
+        self.set_class(needs_photo, "-pointing")
+        title = format_day(sketch.shown.capture.day)
+        if view.close_ups is not None:
+            strip = StripSketch(view.close_ups, None, sketch)
+            self._picture.draw(strip)
+            set_titles(self._panel, strip.title, strip.units)
+        elif needs_photo:
+            self._photo.draw(sketch)
+            set_titles(self._panel, title, "Click, or use the arrow keys")
+        else:
+            self._picture.draw(sketch)
+            set_titles(self._panel, f"{title}  {view.caption}", hint)
+
+    def on_button_pressed(self, event: Button.Pressed) -> None:
+        """Report the action of the button that was clicked."""
+        event.stop()
+        for button, action in zip(self._buttons, self._actions, strict=False):
+            if button is event.button:
+                self.post_message(self.Pressed(action))

@@ -1,1 +1,0 @@
-"""The viewfinder's page and server. They carry what the app publishes, and know no walk."""

@@ -1,0 +1,171 @@
+"""The check on the Walk screen and on the Check screen, by keyboard and by mouse."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+from support.factories.clusters import Sphere, later, ring, zigzag
+from support.factories.states import live_frame
+from support.requests import SHOOT, apply
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
+
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.types import Presence
+from fieldcam.types.aiming import Guide
+from fieldcam.ui.tui.appearance import Appearance, ImageStyle
+from fieldcam.ui.tui.screens.check_screen import CheckScreen
+from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.tui.viewfinder.presenter import CheckPresenter
+from fieldcam.ui.tui.widgets.basic import BigButton
+from fieldcam.ui.web.protocol import Tap
+from fieldcam.workflows.walk.messages import Done, Measured
+
+pytestmark = pytest.mark.integration
+STRAGGLER = Sphere(9, np.array([-44.0, -36.0, 10.0]), 5.0)
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[Revisited]:
+    with revisited(tmp_path) as made:
+        yield made
+
+
+@pytest.fixture
+def incomplete(cluster: Revisited) -> Revisited:
+    """A second visit on which number 3 is missing, and another fruit is near."""
+    cluster.photograph(cluster.visit, [*without(later(ring())), STRAGGLER], LEAF)
+    return cluster
+
+
+def conclude(cluster: Revisited) -> WalkState:
+    return replace(cluster.state, fruitlets=cluster.state.fruitlets.conclude())
+
+
+async def run_requests(driven: AppDriver, cluster: Revisited) -> None:
+    """Run the commands that the screen has sent, and show their result."""
+    visit = OpenVisit(cluster.made.store, cluster.visit)
+    while driven.walk.asked:
+        await driven.send(Done(apply(visit, driven.walk.asked.pop(0))))
+    await driven.send(conclude(cluster))
+
+
+async def click_button(driven: AppDriver, label: str) -> None:
+    buttons = (button for button in driven.app.screen.query(BigButton) if button.display)
+    await driven.click(next(button for button in buttons if label in str(button.label)))
+
+
+@pytest.mark.workflow
+def test_list_is_corrected_and_confirmed_by_keys(incomplete: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        check_golden("walk-check-80x24", driven.text)
+        for keys, present in (("up f7", 6), ("up x", 5), ("y", 5)):
+            await driven.press(*keys.split())
+            await run_requests(driven, incomplete)
+            assert incomplete.state.fruitlets.present == present
+        assert driven.read("#headline") == "✓ DONE"
+
+    assert drive(SMALL, script).sound.played == [Tune.QUESTION, Tune.DONE]
+    assert incomplete.state.fruitlets.count(Presence.FALLEN) == 1
+
+
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
+def test_list_is_corrected_and_confirmed_by_clicks(
+    incomplete: Revisited, style: ImageStyle
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.click_ring("#check-picture", "+")
+        await run_requests(driven, incomplete)
+        await driven.click_ring("#check-picture", "2")
+        await click_button(driven, "Remove")
+        await run_requests(driven, incomplete)
+        await click_button(driven, "These 5; numbers 2 and 3 fell")
+        await run_requests(driven, incomplete)
+
+    drive(LARGE, script, Appearance(style))
+    assert incomplete.state.fruitlets.count(Presence.FALLEN) == 2
+
+
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["mosaic", "photo"])
+def test_crosshair_and_circle_work_by_keys(incomplete: Revisited, style: ImageStyle) -> None:
+    async def answer(driven: AppDriver) -> tuple[float, ...]:
+        capture, at_px, _ = driven.walk.asked.pop().arguments
+        await driven.send(Measured(capture, at_px, None))
+        return tuple(at_px)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press("z", "right", "y")
+        x, y = await answer(driven)
+        assert driven.read("#headline") == "? MEASURE" and driven.get_drawn("#check-photo").crop
+        await driven.press("down", "plus", "plus")  # These wait for the first circle's answer.
+        left, _, right, _ = await answer(driven)
+        assert await answer(driven) == pytest.approx((left - 1, y + 1, right + 1, y + 1))
+        assert (left + right) / 2 == pytest.approx(x)
+        await driven.press("escape")
+        assert driven.read("#headline") == "? CHECK"
+
+    assert not drive(SMALL, script, Appearance(style)).walk.asked
+
+
+def test_check_gives_way_to_aiming_unless_a_step_is_open(incomplete: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        for state, key, guide, is_checking in (
+            (moving, "", Guide.MOVE, False),
+            (moving, "c", Guide.MOVE, True),
+            (moving, "escape", Guide.MOVE, False),
+            (ended, "", Guide.NOTHING, True),
+            (ended, "", Guide.OTHER_TAG, False),
+            (ended, "", Guide.NOTHING, True),
+            (ended, "down", Guide.OTHER_TAG, True),
+            (ended, "", Guide.CIRCLE, False),
+        ):
+            await driven.send(state)
+            await driven.press(*key.split())
+            await driven.send(live_frame(guide, TAG))
+            assert driven.app.screen.has_class("-checking") == is_checking
+
+    moving = incomplete.state
+    ended = conclude(incomplete)
+    drive(SMALL, script)
+
+
+def test_neither_a_remote_nor_enter_confirms(incomplete: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press("pageup", "raise_volume")
+        assert driven.walk.asked == [SHOOT, SHOOT]
+        driven.walk.asked.clear()
+        await driven.press("enter")
+        await run_requests(driven, incomplete)
+
+    drive(SMALL, script)
+    assert not incomplete.state.fruitlets.is_confirmed
+
+
+def test_check_screen_leads_from_a_doubted_list_to_the_earlier_one(cluster: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(cluster))
+        await driven.press("g", "c", "y")
+        await run_requests(driven, cluster)
+        check_golden("check-link-120x36", driven.text)
+        await driven.press("f6")
+        await run_requests(driven, cluster)
+        screen = driven.app.screen
+        assert isinstance(screen, CheckScreen)
+        presenter = CheckPresenter(screen)
+        for label in "Next list", "These 6":
+            (button,) = presenter.build_update().content.main_buttons
+            assert button.label == label
+            driven.app.call_later(presenter.handle_tap, Tap(button.token))
+            await driven.settle()
+        await run_requests(driven, cluster)
+        assert "May 21" in driven.read("TopBar") and not screen.unchecked
+
+    cluster.photograph(cluster.visit, zigzag(), TURNED)
+    drive(LARGE, script)

@@ -1,0 +1,140 @@
+"""Keys can be remapped in a file. Invalid lines are reported and keep the default key."""
+
+from pathlib import Path
+
+import pytest
+from support.factories.states import verdict
+from support.requests import SHOOT, do
+from support.screens import SMALL, AppDriver, drive
+
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.types import Status
+from fieldcam.ui.tui.app import WALK_BINDINGS
+from fieldcam.ui.tui.keys import CustomKeys, read_keys
+
+
+def read(folder: Path, text: str) -> CustomKeys:
+    path = folder / "keys.toml"
+    path.write_text(text)
+    return read_keys(path, WALK_BINDINGS)
+
+
+def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
+    assert read_keys(tmp_path / "keys.toml", WALK_BINDINGS) == CustomKeys()
+    found = read(
+        tmp_path,
+        'finish = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "j"\n',
+    )
+    assert found.problems == (
+        "keys.toml: next_tree keeps its default key because PgDn is used for Photo.",
+    )
+    assert found.keymap == {"finish": "f5", "help": "f1", "note": "r", "retake": "j"}
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ('finsh = "f5"', "There is no command 'finsh'. Did you mean finish?"),
+        (
+            'xyzzy = "f5"',
+            "There is no command 'xyzzy'. The commands are capture, finish, retake, ",
+        ),
+        ('finish = "r"', "finish keeps its default key because R is used for Retake."),
+        (
+            'finish = "f5"\nretake = "f5"',
+            "retake keeps its default key because F5 is used for Finish.",
+        ),
+        ('note = "q"', "note keeps its default key because Q is used for Quit."),
+        ('retake = "esc"', "retake keeps its default key because Esc is used for Back."),
+        ('capture = "escape"', "capture keeps its default key because Esc is used for Back."),
+        ('note = "ctrl+q"', "note keeps its default key because Ctrl+Q is used for Quit."),
+        ('skip = "space"', "skip keeps its default key because Space is used for Photo."),
+        (
+            'capture = "f5"\nskip = "space"',
+            "skip keeps its default key because Space is used for Photo.",
+        ),
+        ('finish = "retrun"', "finish keeps its default key because there is no key 'retrun'."),
+        ('finish = "camera"', "there is no key 'camera'"),
+        ('finish = "full stop"', "there is no key 'full stop'"),
+        ('finish = ""', "there is no key ''"),
+        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Finish."),
+        ("finish = 5", 'finish needs a key in quotes, such as finish = "f5".'),
+        ("finish = []", "finish needs a key in quotes"),
+        ('quit = "f10"', "There is no command 'quit'."),
+        (
+            'note = "ctrl+p"',
+            "note keeps its default key because Ctrl+P is used for Search for commands.",
+        ),
+        ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to quit."),
+        ("\n\nfinish = ", 'keys.toml: Line 3 must look like finish = "f5".'),
+        ("[keys]", "Line 1 must look like"),
+        ('finish.key = "f5"', "Line 1 must look like"),
+        ("finish = true", 'finish needs a key in quotes, such as finish = "f5".'),
+    ],
+)
+def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str, why: str) -> None:
+    found = read(tmp_path, text)
+    (reported,) = found.problems
+    assert why in reported and "\n" not in reported
+    assert why.split()[0] not in found.keymap
+
+
+def test_invalid_line_does_not_affect_others(tmp_path: Path) -> None:
+    found = read(tmp_path, '\ufefffinish = "f5"\r\nfinish = "f6"\nretake\nnote = "f7" # ours\n')
+    assert found.keymap == {"finish": "f5", "note": "f7"}
+    assert found.problems == (
+        "keys.toml: finish already has a key, so line 2 is ignored.",
+        'keys.toml: Line 3 must look like finish = "f5".',
+    )
+
+
+@pytest.mark.parametrize(
+    "content", [b"\x89PNG\xff\xfe", b"\x00\x01\n" * 100, b"Dear reader,\n" * 9]
+)
+def test_unrelated_file_gives_few_errors(tmp_path: Path, content: bytes) -> None:
+    (tmp_path / "keys.toml").write_bytes(content)
+    found = read_keys(tmp_path / "keys.toml", WALK_BINDINGS)
+    assert not found.keymap and 0 < len(found.problems) <= 6
+    assert "codec" not in "".join(found.problems)
+
+
+def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
+    """Retake's default key stays reserved unless Retake is validly remapped."""
+    found = read(tmp_path, 'finish = "r"\nretake = "q"\n')
+    assert len(found.problems) == 2 and not found.keymap
+
+
+@pytest.mark.integration
+def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
+    found = read(tmp_path, 'finish = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
+    assert found.problems == ()
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        assert "f5 Finish" in driven.text and "j Retake" in driven.text
+        await driven.press("r", "enter", "j", "f5", "f7")
+        await driven.press("question_mark")
+        assert "J Discard" in driven.read(".box") and "F5 Finish the scan" in driven.read(".box")
+
+    assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [
+        do(retake),
+        do(finish_scan),
+        SHOOT,
+    ]
+
+
+@pytest.mark.integration
+def test_buttons_name_custom_keys(tmp_path: Path) -> None:
+    found = read(tmp_path, 'hidden = "f2"\nconfirm = "f3"\n')
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
+        assert "F3 These 4" in driven.read("CheckPanel")
+        assert "F2 One is hidden" in driven.read("CheckPanel")
+
+    drive(SMALL, script, own_keymap=found.keymap)
+
+
+def test_former_command_names_still_work(tmp_path: Path) -> None:
+    assert read(tmp_path, 'accept = "f5"\nblock = "f6"').keymap == {"finish": "f5", "route": "f6"}

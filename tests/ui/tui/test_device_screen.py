@@ -1,0 +1,136 @@
+"""The Device screen, and the ways from one screen to another."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.states import in_folder
+from support.requests import RESTART, ask
+from support.screens import SMALL, AppDriver, drive, until
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
+from fieldcam.ui.tui.screens import device_screen
+from fieldcam.ui.tui.text.device import (
+    describe_battery,
+    describe_calibration,
+    describe_camera,
+    describe_disk,
+    describe_worker,
+)
+from fieldcam.vision.calibration.drift import TagSizes
+from fieldcam.workflows.walk.device_status import Battery, Disk
+from fieldcam.workflows.walk.messages import Refused
+
+pytestmark = pytest.mark.integration
+
+NAMES = {"v": "Cluster", "o": "Route", "i": "Device"}
+
+
+@pytest.fixture
+def state(tmp_path: Path) -> Iterator[WalkState]:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        made.accept(made.visit(), 11)
+        yield OpenVisit(store, made.visit()).build_state()
+
+
+def test_screens_replace_each_other_and_close_by_their_own_key(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        for key, name in [*NAMES.items(), ("i", "Walk")]:
+            await driven.press(key)
+            assert driven.title == name
+        for key, name in NAMES.items():
+            commands = driven.app.get_system_commands(driven.app.screen)
+            next(command for command in commands if command.title == name).callback()
+            await driven.settle()
+            assert driven.title == name
+            await driven.press(key)
+            assert driven.title == "Walk"
+
+    drive(SMALL, script)
+
+
+def test_analysis_can_be_restarted(state: WalkState) -> None:
+    off = AnalysisStatus(AnalysisState.STOPPED, pending=2, restarts=5, last_error="It hung.")
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(state, analysis=off))
+        await driven.press("i")
+        assert "stopped, restarts 5, pending 2; R starts it again" in driven.text
+        assert "last error: It hung." in driven.text
+        await driven.press("r")
+        await driven.send(Refused("It runs."))
+        assert "It runs." in driven.text
+
+    assert drive(SMALL, script).walk.asked == [RESTART]
+
+
+def test_first_sync_asks_for_remote(state: WalkState, monkeypatch: pytest.MonkeyPatch) -> None:
+    media = state.folder / "media"
+    stick = media / "ana/STICK"
+    stick.mkdir(parents=True)
+    monkeypatch.setattr(device_screen, "MEDIA_FOLDERS", (media,))
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        await driven.press("i")
+        assert "never synced (press" in driven.text
+        await driven.press("s")
+        await until(driven, "+ ana")
+        await driven.press("down", "down", "right")
+        await until(driven, "+ STICK")
+        await driven.press("down", "enter")
+        assert driven.title == "Device"
+        await driven.press("s")
+        await driven.type("ftp://office")
+        assert "an unsupported kind of address" in driven.read(".box")
+        await driven.type("office:inbox/")
+
+    assert drive(SMALL, script).walk.asked == [
+        ask("start_sync", str(stick)),
+        ask("start_sync", "office:inbox"),
+    ]
+
+
+def test_unreadable_store_is_reported(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(in_folder(state, state.folder / "gone"))
+        await driven.press("i")
+        assert "There is no data folder at" in driven.text
+
+    drive(SMALL, script)
+
+
+def test_items_that_need_attention_are_marked() -> None:
+    bad = [
+        *describe_camera(CameraState.LOST, None),
+        describe_disk(Disk(72_000_000_000, 0, 100)),
+        describe_disk(Disk(1_000, 8_000_000, 0)),
+        describe_battery([Battery(9, "discharging")]),
+        *describe_calibration("", TagSizes((0.03,) * 5)),
+    ]
+    assert all(fact.bad for fact in bad)
+    assert bad[-1].text.startswith("DRIFT: sizes are off by about +3.5%")
+    good = [
+        *describe_camera(CameraState.READY, None),
+        describe_disk(Disk(72_000_000_000, 8_000_000, None)),
+        describe_battery([Battery(9, "charging")]),
+        describe_battery([]),
+        *describe_calibration("", TagSizes((-0.005,) * 5)),
+        *describe_calibration("", TagSizes((0.03,) * 2)),
+        *describe_calibration("", None),
+        *describe_worker(AnalysisStatus(AnalysisState.READY)),
+    ]
+    assert not any(fact.bad for fact in good)
+    notes = ("EMU-1 is in a USB 2 port.", "EMU-1 is taken for the left camera.")
+    assert [fact.text for fact in describe_camera(CameraState.READY, None, notes)][1:] == [*notes]
+    assert good[3].text == "no battery"
+    assert (
+        good[5].text
+        == "OK: -0.5% off; -0.5% is normal because the tag's white areas bleed into the black"
+    )

@@ -1,0 +1,87 @@
+"""Every command has a plain name on its screen's help page and in the command palette."""
+
+from pathlib import Path
+
+import pytest
+from support.factories.states import AIM, verdict
+from support.requests import do
+from support.screens import SMALL, AppDriver, drive, until
+from textual.binding import Binding
+
+from fieldcam.season.commands.navigation import skip_cluster
+from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.undo import undo_last
+from fieldcam.types import Status
+from fieldcam.ui.tui.app import FieldcamApp
+from fieldcam.ui.tui.screens.base import FullScreen
+from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS
+from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
+from fieldcam.ui.tui.screens.walk_screen import WalkScreen
+
+PLAIN = (
+    "Finish the scan and go on",
+    "Undo the last step",
+    "Skip this cluster today",
+    "Quit",
+    "Theme: day or night",
+    "Discard the last pass",
+    "Note on the photo",
+    "Cluster",
+)
+
+
+@pytest.mark.integration
+def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        screen = driven.app.screen
+        commands = {each.title: each for each in driven.app.get_system_commands(screen)}
+        assert set(PLAIN) <= set(commands)
+        bindings = set(vars(type(screen))["BINDINGS"]) - set(CHECK_BINDINGS)
+        own = {binding.tooltip for binding in bindings if binding.tooltip}
+        elsewhere = {"Measure with calipers", "Menu: all other commands", "Check the list"}
+        assert (own - elsewhere) | {"Confirm the list", "One is hidden"} <= set(commands)
+        for name in PLAIN[:3]:
+            commands[name].callback()
+            await driven.settle()
+        await driven.press("enter")
+
+    assert drive(SMALL, script).walk.asked == [do(finish_scan), do(undo_last), do(skip_cluster, "")]
+
+
+@pytest.mark.integration
+def test_command_is_found_by_its_name() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.press("ctrl+p", *"Sound")
+        await until(driven, "Tones and speech")
+        await driven.press("enter")
+        await until(driven, "The sound is off.")
+
+    drive(SMALL, script)
+
+
+@pytest.mark.parametrize(
+    ("keys", "ended"),
+    [(("q",), False), (("q", "x"), False), (("Q", "Y"), True), (("ctrl+q",), True)],
+)
+@pytest.mark.integration
+def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) -> None:
+    exits: list[bool] = []
+
+    async def script(driven: AppDriver) -> None:
+        driven.app.exit = lambda *args, **kwargs: exits.append(True)  # type: ignore[method-assign]
+        await driven.send(AIM)
+        await driven.press(*keys)
+        assert ("Quit the walk?" in driven.text) is (keys[-1] in ("q", "x"))
+
+    drive(SMALL, script)
+    assert bool(exits) is ended
+
+
+@pytest.mark.parametrize("screen", [ClusterScreen, WalkScreen], ids=["Cluster", "Walk"])
+def test_no_correction_takes_a_general_key(screen: type[FullScreen]) -> None:
+    general = {each.key for each in Binding.make_bindings(FieldcamApp.BINDINGS)}
+    own = Binding.make_bindings(screen.BINDINGS)
+    changing = {e.key for e in own if e.action.partition("(")[0] in screen.DATA_ACTIONS}
+    assert changing and not changing & general
