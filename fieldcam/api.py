@@ -50,6 +50,7 @@ from fieldcam.types import (
     StereoPair,
     Verdict,
 )
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.images import split_frame
 from fieldcam.types.results import (
     TYPICAL_DIAMETER_MM,
@@ -60,7 +61,6 @@ from fieldcam.types.results import (
     get_center_px,
     make_unsized,
 )
-from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:

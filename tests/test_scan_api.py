@@ -13,8 +13,8 @@ from support.fake_pipeline import FakePipeline
 import fieldcam
 from fieldcam.errors import InputError
 from fieldcam.types import Expectation, Flag, Reason, ReasonCode, Status, Verdict
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.results import AnalysisResult
-from fieldcam.types.scans import NextStep
 
 pytestmark = pytest.mark.usefixtures("own_folders")
 Pair = tuple[Path, Path, Path]

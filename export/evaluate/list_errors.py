@@ -12,7 +12,7 @@ from export.data.render_sweeps import DAYS
 from export.evaluate.pass_scores import PassedCluster
 from export.evaluate.study_captures import to_study_date
 from fieldcam.types import Presence
-from fieldcam.types.scans import ListedFruitlet
+from fieldcam.types.fruitlet_lists import ListedFruitlet
 
 SIZE_LIMITS_MM = (7.0, 9.0)
 SIZE_CLASSES = ("under 7 mm", "7 to 9 mm", "over 9 mm")

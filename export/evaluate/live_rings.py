@@ -17,8 +17,8 @@ from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import TAG_SIZE_MM, DetectionRef, Expectation, StereoPair
 from fieldcam.types.aiming import RingSource
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import split_frame
-from fieldcam.types.scans import FruitletList
 from fieldcam.ui.demo.block import VISITS
 from fieldcam.ui.demo.truth import TrueFruitlet, TruePass, TrueWalk, load_truth
 from fieldcam.vision.calibration.rectification import CalibratedCamera, load_calibrated_camera

@@ -14,11 +14,11 @@ from export.evaluate.study_captures import to_study_date
 from export.simulator import ClusterPlan
 from export.simulator.cameras import PASS_YAWS_DEG
 from fieldcam.tracking.fusion import is_usable
-from fieldcam.tracking.scans import list_fruitlets, list_visits
+from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, ScanInput, View
 from fieldcam.types import Detection, Presence
-from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet, NextStep
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, NextStep
 
 Counts = dict[str, float]
 GOOD_SIZE = 0.1

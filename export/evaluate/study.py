@@ -25,7 +25,7 @@ from export.evaluate.study_data import build_study_truth, load_study_clusters
 from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import Forecast, compute_forecast
-from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, Track, build_block_record
 from fieldcam.types import BlockRecord, DetectionRef, Matcher

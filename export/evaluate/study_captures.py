@@ -18,7 +18,7 @@ from export.simulator.capture import SHARP_MM, Stance
 from export.simulator.scoring import match_to_truth
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings

@@ -1,5 +1,5 @@
-"""The Fruitlet Growth Model: tracking, growth rates, predicted fruit set and advice.
+"""Fruitlet lists to a forecast: growth rates, the Fruitlet Growth Model and the spray advice.
 
-This package contains only pure functions. They return numbers and codes, which `fieldcam.report`
-formats; the only text here is in the messages of exceptions.
+Read `forecast.py` first. All functions are pure. They return numbers and codes, which
+`fieldcam.report` formats; the only text here is in the messages of exceptions.
 """

@@ -31,8 +31,8 @@ from fieldcam.report.photos import (
     place_labels,
 )
 from fieldcam.types import AnalysisResult, Detection, Ellipse, Flag, ImageU8, Status, TagPose
+from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.types.images import as_rgb, brighten
-from fieldcam.types.scans import ListedFruitlet
 from fieldcam.vision.outline import trace_pixel_outline
 
 # After Okabe and Ito's colorblind-safe palette, but light enough for dark text.

@@ -1,5 +1,5 @@
-"""Tracking of a cluster's fruitlets across views and across visits.
+"""Sizes to fruitlet lists: following a cluster's fruitlets across views and across visits.
 
-`fusion` combines one visit's views, `tracker` joins the visits into tracks, and `scans` turns the
-tracks into today's fruitlet list and the next step. All of it takes and returns plain values.
+Read `tracker.py` first. `fusion.py` combines one visit's views, and `listing.py` turns the tracks
+into a visit's list and its next step. All of it takes and returns plain values.
 """

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Self
 
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import (
     FIRST_OUTLINE_ID,
@@ -19,7 +19,7 @@ from fieldcam.tracking.tracks import (
     View,
 )
 from fieldcam.types import Answer, Detection, DetectionRef
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 
 
 @dataclass(frozen=True, eq=False)

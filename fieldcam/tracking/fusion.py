@@ -43,7 +43,7 @@ from fieldcam.tracking.reconstruction import (
 )
 from fieldcam.tracking.tracks import F64, SizeEstimate, View
 from fieldcam.types import Flag, Status, TagPose
-from fieldcam.types.passes import CameraPose, PassFruit
+from fieldcam.types.pass_results import CameraPose, PassFruit
 from fieldcam.types.results import HARMLESS_FLAWS
 
 RANGE_SLACK = 1.35

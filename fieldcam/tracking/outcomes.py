@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from fieldcam.tracking.reconstruction import Reconstruction
 from fieldcam.tracking.tracks import ScanInput, Track, TrackedVisit
 from fieldcam.types import Answer, Presence, SizeSource
-from fieldcam.types.scans import Ambiguity, ScanOutcome
+from fieldcam.types.fruitlet_lists import Ambiguity, ScanOutcome
 
 
 def decide_outcome(

@@ -28,7 +28,7 @@ from fieldcam.tracking.tracks import (
 )
 from fieldcam.tracking.visibility import estimate_miss_probability
 from fieldcam.types import Detection, DetectionRef, Flag, Sighting, TagPose
-from fieldcam.types.passes import OutlineRef, PassFruit
+from fieldcam.types.pass_results import OutlineRef, PassFruit
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 
 MIN_SEPARATION = 0.8

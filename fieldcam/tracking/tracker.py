@@ -55,8 +55,8 @@ from fieldcam.tracking.tracks import (
     combine_views,
 )
 from fieldcam.types import Answer, DetectionRef, NumberScope, Presence, Sighting, SizeSource
+from fieldcam.types.fruitlet_lists import Ambiguity, ScanOutcome
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
-from fieldcam.types.scans import Ambiguity, ScanOutcome
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""

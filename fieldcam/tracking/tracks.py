@@ -29,9 +29,9 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.passes import FittedView
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
+from fieldcam.types.pass_results import FittedView
 from fieldcam.types.results import find_detection
-from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
 F64 = npt.NDArray[np.float64]

@@ -1,4 +1,7 @@
-"""Immutable domain types shared by all packages, and their serialization."""
+"""Immutable values that the packages pass to each other, and their serialization.
+
+Read `results.py` first, for one stereo pair, and then `fruitlet_lists.py`, for one scan.
+"""
 
 from fieldcam.types.blocks import (
     PAUSE_S,
@@ -19,6 +22,7 @@ from fieldcam.types.blocks import (
     WalkRoute,
     is_pause,
 )
+from fieldcam.types.fruitlet_lists import DetectionRef
 from fieldcam.types.fruitlets import (
     BlockRecord,
     ClusterCount,
@@ -71,4 +75,3 @@ from fieldcam.types.results import (
     Verdict,
     cluster_name,
 )
-from fieldcam.types.scans import DetectionRef

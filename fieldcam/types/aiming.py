@@ -9,7 +9,7 @@ from typing import Self
 import numpy as np
 
 from fieldcam.types import Calibration, EntryId, Floats, TagPose
-from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 
 AIM_MM = 80.0
 """A tag within this distance of the image's center line is being aimed at."""

@@ -29,7 +29,7 @@ from fieldcam.types import (
     FloatMap,
     Points,
 )
-from fieldcam.types.passes import PASS_SCHEMA_VERSION, OutlineRef, PassResult
+from fieldcam.types.pass_results import PASS_SCHEMA_VERSION, OutlineRef, PassResult
 
 DISPARITY_STEPS_PER_PX = 64
 CLOUD_STEPS_PER_MM = 100

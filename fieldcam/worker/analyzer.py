@@ -26,7 +26,7 @@ from fieldcam.types import (
     StereoPair,
 )
 from fieldcam.types.images import SavedPass
-from fieldcam.types.passes import AnyResult, PassResult
+from fieldcam.types.pass_results import AnyResult, PassResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.calibration.rectification import (

@@ -35,7 +35,7 @@ from fieldcam.errors import (
 from fieldcam.storage.store.captures import CaptureContent, read_capture
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
 from fieldcam.types import Calibration, Expectation, SavedCapture, Settings
-from fieldcam.types.passes import AnyResult
+from fieldcam.types.pass_results import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models

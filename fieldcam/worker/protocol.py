@@ -21,7 +21,7 @@ from fieldcam.types import (
     Expectation,
     SavedCapture,
 )
-from fieldcam.types.passes import AnyResult, PassResult
+from fieldcam.types.pass_results import AnyResult, PassResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import (
     EncodedResult,

@@ -20,7 +20,7 @@ from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Expectation, SavedCapture, Verdict
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.worker.protocol import Analyze

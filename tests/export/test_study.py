@@ -7,11 +7,11 @@ from export.evaluate.paper.clusters import (
 )
 from export.evaluate.study import compute_study_forecast, count_own_rates
 from export.evaluate.study_captures import DAYS, to_study_date
-from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import ScanInput, Track, TrackedVisit, build_block_record
 from fieldcam.types import DetectionRef, Presence, Sighting
-from fieldcam.types.scans import ScanOutcome
+from fieldcam.types.fruitlet_lists import ScanOutcome
 
 pytestmark = pytest.mark.export
 FIRST, LAST = DAYS[0], DAYS[-1]

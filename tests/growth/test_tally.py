@@ -31,7 +31,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.ui.cli.growth_text import format_growth
 
 CLUSTERS = 40

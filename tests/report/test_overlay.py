@@ -19,7 +19,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.scans import ListedFruitlet
+from fieldcam.types.fruitlet_lists import ListedFruitlet
 
 NOTE = "Trained on rendered fruit."
 ZOOM = 2.25

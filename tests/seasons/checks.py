@@ -33,7 +33,7 @@ from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import BlockRecord, Detection, DetectionRef, SizeSource, Stop
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from seasons.equipment import SD_MM, draw_appearance
 from seasons.orchard import BLOOM_CLUSTERS, LEAF, Expected, Fruit, Orchard, TrackerError
 

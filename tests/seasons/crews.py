@@ -36,7 +36,7 @@ from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer
-from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import

@@ -33,7 +33,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.passes import CameraPose, OutlineRef, PassFruit, PassResult, PassView
+from fieldcam.types.pass_results import CameraPose, OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo
 from fieldcam.vision.calibration.rig import format_rectified_calibration

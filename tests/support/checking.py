@@ -8,7 +8,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import load_list_photos
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.tui.list_check import CheckView, Control, ListCheck
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured

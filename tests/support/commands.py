@@ -17,7 +17,7 @@ from fieldcam.season.commands.fruitlets import Pick
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Flag, Presence, ScanState
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from support.factories.results import made_fruitlet
 from support.outcomes import read_counted
 from support.requests import CONFIRM, Request, do, keep_hidden, on_list

@@ -2,7 +2,7 @@
 
 from export.__main__ import main
 from export.evaluate.paper.scores import Evaluation, score_results, summarize_times
-from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import BlockRecord, SizeSource
 from fieldcam.workflows.evaluation.comparison import compare_scans

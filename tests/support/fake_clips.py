@@ -22,7 +22,7 @@ from fieldcam.errors import VideoError
 from fieldcam.storage.store.folder import Objects
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import TAG_SIZE_MM, Expectation, PixelFormat, SavedCapture
-from fieldcam.types.passes import PassResult
+from fieldcam.types.pass_results import PassResult
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo, make_trajectory_point
 from fieldcam.workflows.importing.requests import ImportReport, ImportRequest

@@ -7,7 +7,7 @@ from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from support.walks.stored import select
 
 Rows = dict[int, tuple[Presence, float | None]]

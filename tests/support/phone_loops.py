@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, Instance, Mask, Settings, TagPose
 from fieldcam.types.images import SavedPass
-from fieldcam.types.passes import PassResult
+from fieldcam.types.pass_results import PassResult
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.monocular import analysis
 from fieldcam.vision.monocular.adjustment import CORNERS

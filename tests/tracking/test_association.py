@@ -21,7 +21,7 @@ from support.paper_association import associate
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.alignment import MotionPrior, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
-from fieldcam.tracking.scans import list_fruitlets, list_visits
+from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, View, build_block_record
 from fieldcam.types import Presence

@@ -18,11 +18,11 @@ from support.factories.clusters import (
 )
 
 from fieldcam.tracking.fusion import fuse_views
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, SizeRule, View, combine_views
 from fieldcam.types import Expectation, Presence, Reason, ReasonCode, Sighting, Status, Verdict
-from fieldcam.types.scans import Ambiguity, NextStep
+from fieldcam.types.fruitlet_lists import Ambiguity, NextStep
 
 FRONT = made_view("front", ring())
 OTHER_CLUSTER = [Sphere(k, np.array([28.0 * k - 42, 0, 0]), 13.0 + k) for k in range(4)]

@@ -18,11 +18,11 @@ from support.factories.clusters import (
 )
 
 from fieldcam.tracking.corrections import CorrectedScans
-from fieldcam.tracking.scans import list_fruitlets, list_visits
+from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Presence
-from fieldcam.types.scans import Ambiguity, FruitletList, NextStep, ScanOutcome
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, NextStep, ScanOutcome
 
 pytestmark = pytest.mark.integration
 

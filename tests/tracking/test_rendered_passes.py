@@ -33,7 +33,7 @@ from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
 from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.types import Presence, Sighting
-from fieldcam.types.scans import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity
 from fieldcam.workflows.evaluation.comparison import compare_scans
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 

@@ -18,11 +18,17 @@ from support.factories.clusters import (
 )
 
 from fieldcam.tracking.corrections import CorrectedScans
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import AbsenceAnswer, ScanInput
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
-from fieldcam.types.scans import MAX_TURN_DEG, MAX_VIEWS, PASS_VIEWS, FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import (
+    MAX_TURN_DEG,
+    MAX_VIEWS,
+    PASS_VIEWS,
+    FruitletList,
+    NextStep,
+)
 
 FIRST = made_scan(0, ring())
 MOVES = [each for each in NextStep if each.is_move]

@@ -17,7 +17,7 @@ from export.evaluate.paper.clusters import (
 from export.evaluate.paper.pairs import SizePair, group_by_day, pair_sizes
 from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reportable_pct
 from fieldcam.growth.rates import is_uncertain_match
-from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import (
     Association,
@@ -30,7 +30,7 @@ from fieldcam.types import (
     FruitletRecord,
     Presence,
 )
-from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.workflows.evaluation.agreement import if_reportable
 
 CALIPERS_S = 30.0

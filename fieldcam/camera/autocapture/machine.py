@@ -17,7 +17,7 @@ from enum import Enum, auto
 from fieldcam.camera.autocapture.orbit import Aim, ExtraView, Orbit, ViewSelector
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
-from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
 SWITCH_S = 1.0

@@ -20,7 +20,7 @@ from fieldcam.types.aiming import (
     PreviewResult,
     compute_bearing,
 )
-from fieldcam.types.scans import MOVES, PASS_VIEWS, NextStep
+from fieldcam.types.fruitlet_lists import MOVES, PASS_VIEWS, NextStep
 
 ARC_VIEWS, STEP_DEG = 5, 18.0
 """The views of a straight arc of about 80°, and their spacing. Those of a loop are no closer."""

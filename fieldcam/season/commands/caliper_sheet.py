@@ -13,7 +13,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.scans import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,8 +13,8 @@ from fieldcam.season.commands.scan_progress import store_numbers
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
+from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
-from fieldcam.types.scans import ScanOutcome
 
 MAX_USUAL_FRUITLETS = 8
 ONLY_A_CHECK = "A whole sheet only checks the camera, whose sizes count."

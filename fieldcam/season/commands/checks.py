@@ -24,7 +24,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer, Detection, DetectionRef, EntryId, Presence, cluster_name
-from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
 
 LIST_CHANGED = "The list has just changed. Look at it again."
 

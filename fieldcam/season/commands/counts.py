@@ -9,7 +9,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import ClusterCount, cluster_name
-from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 
 MAX_USUAL_DIFFERENCE = 3
 """A count that is further from the list may be mistyped, or of another cluster."""

@@ -18,8 +18,8 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import list_used_numbers
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer, DetectionRef, NumberScope, Presence
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
-from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
 
 MAX_DIFFERENCE_MM = 3.0
 MAX_DIFFERENCE_FRACTION = 1 / 3

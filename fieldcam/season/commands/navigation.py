@@ -12,7 +12,7 @@ from fieldcam.season.commands.scan_progress import store_final_numbers
 from fieldcam.season.commands.visit import FIRST_TREE, OpenVisit, VisitState
 from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,8 +11,8 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, group_by_pass
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef, EntryId, Presence, ScanState, cluster_name
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx
-from fieldcam.types.scans import FruitletList, NextStep, ScanOutcome
 
 NUMBERS_SHOWN = "the app showed these numbers"
 """The reason of an entry that only stores a list's numbers, and so is no step for Undo."""

@@ -22,7 +22,7 @@ from fieldcam.types import (
     ScanState,
     WalkRoute,
 )
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.state import AnalysisStatus, CameraState
 from fieldcam.vision.calibration.history import find_current_calibration
 

@@ -22,7 +22,7 @@ from fieldcam.storage.journal.season import Capture, Visit
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.types import EntryId, ScanState, WalkRoute
-from fieldcam.types.scans import MAX_VIEWS, FruitletList
+from fieldcam.types.fruitlet_lists import MAX_VIEWS, FruitletList
 
 FIRST_TREE = "1"
 MAX_LISTED_TAGS = 6

@@ -18,7 +18,7 @@ from fieldcam.types import (
     Presence,
     SavedCapture,
 )
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
 from fieldcam.season.queries.history import load_last_photo
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 
 
 @dataclass(frozen=True, slots=True, eq=False)

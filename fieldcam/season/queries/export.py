@@ -17,7 +17,7 @@ from fieldcam.storage.store.tables import (
     build_fruitlet_rows,
 )
 from fieldcam.types import Action, Presence
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 
 FRUITLET_COLUMNS = (
     "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",

@@ -23,7 +23,7 @@ from fieldcam.types import (
     SizeSource,
     VisitTimes,
 )
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 
 
 @dataclass(frozen=True, slots=True)

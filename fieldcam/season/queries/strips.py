@@ -35,8 +35,8 @@ from fieldcam.season.queries.decoder import load_raw_image, load_rectified_regio
 from fieldcam.storage.journal.lists import ClusterLists
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture, SizeSource
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.types.images import brighten
-from fieldcam.types.scans import FruitletList, ListedFruitlet
 
 FIELD_MARGIN = 1.7
 """A tile's side relative to the largest fruitlet, which leaves room for its calyx and stalk."""

@@ -29,8 +29,8 @@ from fieldcam.tracking.tracks import (
     View,
 )
 from fieldcam.types import Detection, DetectionRef, EntryId, Flag
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.types.results import find_detection
-from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
 ViewCorrection = events.Outlined | events.Included | events.Struck | events.TargetChosen
@@ -91,7 +91,7 @@ def compute_lists(
     """
     if not (scans := select_scans(cluster)):
         return ClusterLists({}, FruitletList())
-    from fieldcam.tracking.scans import list_fruitlets
+    from fieldcam.tracking.listing import list_fruitlets
     from fieldcam.tracking.tracker import track_fruitlets
 
     inputs = build_inputs(cluster, views)

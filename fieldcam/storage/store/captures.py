@@ -24,7 +24,7 @@ from fieldcam.types import (
     SideBySideFrame,
 )
 from fieldcam.types.images import split_frame
-from fieldcam.types.passes import FittedView, PassResult
+from fieldcam.types.pass_results import FittedView, PassResult
 from fieldcam.types.serialization import EncodedResult, parse_result
 
 CACHED_RESULTS = 32

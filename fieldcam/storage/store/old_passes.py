@@ -12,7 +12,7 @@ import msgspec
 import numpy as np
 
 from fieldcam.types import Detection
-from fieldcam.types.passes import (
+from fieldcam.types.pass_results import (
     CameraPose,
     FittedView,
     OutlineRef,

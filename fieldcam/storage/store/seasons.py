@@ -48,9 +48,9 @@ from fieldcam.types import (
     Stop,
     WalkRoute,
 )
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.passes import FittedView
-from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.types.pass_results import FittedView
 
 CACHED_CLUSTERS = 1000
 CACHED_KEYS = 256

@@ -20,7 +20,7 @@ from fieldcam.storage.journal.season import Block, Capture, Visit
 from fieldcam.storage.store.seasons import StoredSeason, compute_checksum, get_code_version
 from fieldcam.storage.store.store import Store, open_store
 from fieldcam.types import Action, DataKind, DetectionRef
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.serialization import dump_json
 
 LIST_SEPARATOR = "; "

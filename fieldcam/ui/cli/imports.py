@@ -16,8 +16,8 @@ from fieldcam._util.command_line import Json, Switch, create_group, parse_with
 from fieldcam._util.text import format_count, parse_decimal
 from fieldcam.errors import CheckFailedError, InputError
 from fieldcam.types import Presence, ScanState, Setting
+from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, Ambiguity
 from fieldcam.types.plausibility import SETTING_RANGES
-from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity
 from fieldcam.types.videos import PHONE_NOTICE, TAG_SIZE_REASON
 from fieldcam.ui.cli.common import load_verified_models
 from fieldcam.ui.cli.console import (

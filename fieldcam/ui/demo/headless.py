@@ -18,7 +18,7 @@ from fieldcam.season.commands.visit import OpenVisit, VisitState
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import AnalysisState
 from fieldcam.ui.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.ui.demo.truth import TrueFruitlet, load_truth

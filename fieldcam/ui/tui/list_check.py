@@ -16,8 +16,8 @@ from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.checks import ListPhotos
 from fieldcam.types import DetectionRef, Ellipse, EntryId
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.types.results import TAP_RADIUS, PointPx, SpanPx, find_tapped, make_unsized
-from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.text import check as text
 from fieldcam.ui.tui.text.walk import Band

@@ -19,7 +19,7 @@ from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import Calibration
-from fieldcam.types.passes import CameraPose, Track
+from fieldcam.types.pass_results import CameraPose, Track
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.vision.monocular.outlines import OutlinedView
 from fieldcam.vision.monocular.view_selection import guess_camera

@@ -30,7 +30,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.passes import OutlineRef, PassFruit, PassResult, PassView
+from fieldcam.types.pass_results import OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.vision.monocular.adjustment import CORNERS, Adjustment, FittedSphere, PassGeometry
 from fieldcam.vision.monocular.linking import MIN_LINKED_VIEWS, fit_pass
 from fieldcam.vision.monocular.outlines import (

@@ -18,7 +18,7 @@ from fieldcam.tracking.alignment import compute_t_log_density
 from fieldcam.tracking.appearance import Embeddings, compare_views
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import BoolMask
-from fieldcam.types.passes import Track
+from fieldcam.types.pass_results import Track
 from fieldcam.vision.monocular.adjustment import (
     Adjustment,
     PassGeometry,

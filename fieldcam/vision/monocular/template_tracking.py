@@ -14,7 +14,7 @@ import numpy as np
 
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import ImageU8
-from fieldcam.types.passes import OutlineRef, Track
+from fieldcam.types.pass_results import OutlineRef, Track
 from fieldcam.vision.monocular.outlines import OutlinedView
 from fieldcam.vision.templates import FRUIT_PX, Image, compare_template, cut_template, find_match
 

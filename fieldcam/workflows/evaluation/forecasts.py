@@ -18,7 +18,7 @@ from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Sighting, SizeSource
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.workflows.evaluation.agreement import MIN_CASES
 from fieldcam.workflows.evaluation.pairing import FruitletMatch
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan

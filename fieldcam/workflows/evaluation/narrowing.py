@@ -14,7 +14,7 @@ import numpy as np
 
 from fieldcam.growth import bootstrap
 from fieldcam.types import Presence
-from fieldcam.types.scans import ListedFruitlet
+from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.workflows.evaluation.agreement import MIN_PAIRS_FOR_LIMITS
 from fieldcam.workflows.evaluation.forecasts import VisitPair, pair_rates
 from fieldcam.workflows.evaluation.pairing import FruitletMatch, pair_sizes, to_arrays

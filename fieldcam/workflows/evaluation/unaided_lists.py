@@ -10,11 +10,11 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import build_inputs
 from fieldcam.storage.journal.season import Cluster, Scan
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import BlockRecord, Presence, Sighting
-from fieldcam.types.scans import FruitletList, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.workflows.evaluation.calipers import get_sightings, match_entered_sizes
 
 

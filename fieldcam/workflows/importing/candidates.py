@@ -16,13 +16,13 @@ from fieldcam.storage.store.captures import read_result_file
 from fieldcam.storage.store.folder import RESULT_SUFFIX
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import StoreReader
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Expectation, Exposure, Presence, Reason, ReasonCode, SavedCapture, Status
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.passes import FittedView
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.pass_results import FittedView
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot
 from fieldcam.vision.providers import describe_fallback

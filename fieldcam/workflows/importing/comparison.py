@@ -9,7 +9,7 @@ import numpy as np
 
 from fieldcam.tracking.fusion import fuse_views, match_reconstructions
 from fieldcam.types import Floats, Presence
-from fieldcam.types.scans import FIRST_VISIT_VIEWS
+from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS
 from fieldcam.types.videos import PREVIEWS_PER_S
 from fieldcam.workflows.importing.candidates import NewPass, StoredPass
 

@@ -12,7 +12,7 @@ from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.tracking.tracks import View
 from fieldcam.types import Reason, SavedCapture, ScanState
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 
 
 class Outcome(StrEnum):

@@ -15,11 +15,11 @@ from fieldcam.storage.journal.season import Capture, Scan
 from fieldcam.storage.store.captures import read_result_file, save_file
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import Status
-from fieldcam.types.scans import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity
 from fieldcam.workflows.importing.candidates import TIME_SEPARATOR, NewPass
 from fieldcam.workflows.importing.requests import ImportedScan
 

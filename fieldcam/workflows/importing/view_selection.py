@@ -30,7 +30,7 @@ from fieldcam.camera.recording import (
 )
 from fieldcam.types import Settings, WalkRoute
 from fieldcam.types.aiming import Guide, PreviewResult, compute_bearing, measure_angle_deg
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.state import WorkerConfig
 from fieldcam.types.videos import (
     PREVIEWS_PER_S,

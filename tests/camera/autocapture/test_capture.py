@@ -22,7 +22,7 @@ from fieldcam.camera.autocapture.machine import (
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.types import Floats, ScanState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
-from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep, ScanOutcome
+from fieldcam.types.fruitlet_lists import PASS_VIEWS, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.state import CameraState
 
 TAG, NEXT, FOREIGN = 11, 12, 99

@@ -34,7 +34,7 @@ from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.types import Answer, Presence, ReasonCode, Status
-from fieldcam.types.scans import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, SizeSource
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.workflows.evaluation.comparison import compare_block
 
 SMALLEST = 4

@@ -20,7 +20,7 @@ from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.tracking.tracks import build_block_record
-from fieldcam.types.scans import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity
 
 pytestmark = pytest.mark.integration
 

@@ -41,7 +41,7 @@ from fieldcam.storage.journal.events import Missing
 from fieldcam.storage.journal.legacy import Decided
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import Action, Answer, Presence, ScanState
-from fieldcam.types.scans import ScanOutcome
+from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.tui.text.walk import build_band
 
 SIZES_MM = 9.0, 8.0, 7.5, 8.5

@@ -15,7 +15,7 @@ from fieldcam.errors import InvalidResultError
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import group_by_analysis
 from fieldcam.types import TAG_SIZE_MM, Setting
-from fieldcam.types.passes import PassResult
+from fieldcam.types.pass_results import PassResult
 from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.workflows.reprocessing.backlog import list_backlog
 

@@ -18,7 +18,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.passes import AnyResult
+from fieldcam.types.pass_results import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 
 CAMERA = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)

@@ -30,8 +30,8 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.aiming import Cue, Guide
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.results import PointPx, SpanPx
-from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.workflows.walk.messages import Previewed
 from support.factories.cues import seen, tag
 from support.factories.results import encoded

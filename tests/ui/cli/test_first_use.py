@@ -23,8 +23,8 @@ from export.simulator.truth import TrueFruitlet
 from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Calibration, ImageU8
+from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.types.images import as_rgb
-from fieldcam.types.scans import ListedFruitlet
 
 pytestmark = pytest.mark.integration
 

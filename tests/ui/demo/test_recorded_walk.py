@@ -15,7 +15,7 @@ from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import Action, DataKind
-from fieldcam.types.scans import PASS_VIEWS
+from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.ui.cli import main
 from fieldcam.ui.demo import headless
 from fieldcam.ui.demo.app import DemoRun, iter_gps_notices

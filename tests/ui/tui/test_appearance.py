@@ -19,7 +19,7 @@ from textual.renderables.digits import DIGITS3X3_BOLD
 from textual.theme import Theme
 
 from fieldcam.types import PixelFormat, Status
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.tui import terminal
 from fieldcam.ui.tui.appearance import (
     DARK,

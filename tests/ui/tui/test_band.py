@@ -12,7 +12,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept, Skipped
 from fieldcam.types import ReasonCode, ScanState, Status
 from fieldcam.types.aiming import Guide
-from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.sound import Tune

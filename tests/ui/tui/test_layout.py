@@ -15,7 +15,7 @@ from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE
 from fieldcam.types import DataKind, Status
 from fieldcam.types.aiming import Coverage, Guide
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.keys import list_key_commands

@@ -38,8 +38,8 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
+from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
-from fieldcam.types.scans import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.walk.messages import Measured
 

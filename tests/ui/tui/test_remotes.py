@@ -12,7 +12,7 @@ from textual.events import Key
 from fieldcam.season.commands.navigation import go_to_next_tree
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.types import Status
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
 from fieldcam.ui.tui.keys import list_key_commands

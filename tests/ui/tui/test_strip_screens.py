@@ -19,7 +19,7 @@ from fieldcam.season.queries.strips import load_tiles
 from fieldcam.storage.journal.events import Calipered, CalipersFinished, Missing
 from fieldcam.types import Answer, ImageU8, Region, SavedCapture
 from fieldcam.types.aiming import Guide
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.terminal import LINK
 from fieldcam.ui.tui.widgets.basic import KeyFooter

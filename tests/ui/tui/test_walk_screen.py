@@ -35,7 +35,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.aiming import Guide, LiveRing
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.keys import join_shutter_keys

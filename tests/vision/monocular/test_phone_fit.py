@@ -8,7 +8,7 @@ import pytest
 from support.phone_loops import DIAMETERS_MM, film
 
 from fieldcam.types import TAG_SIZE_MM, ReasonCode
-from fieldcam.types.passes import OutlineRef, PassFruit
+from fieldcam.types.pass_results import OutlineRef, PassFruit
 from fieldcam.vision.monocular.adjustment import Adjustment
 from fieldcam.vision.monocular.analysis import find_pass_flaw, measure_fruit
 from fieldcam.vision.monocular.linking import fit_pass

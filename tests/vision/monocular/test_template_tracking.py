@@ -14,7 +14,7 @@ import fieldcam
 from fieldcam.storage.formats.loops import LoopEncoder, decode_loop
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import ReasonCode
-from fieldcam.types.passes import PassResult
+from fieldcam.types.pass_results import PassResult
 from fieldcam.worker.clips import MAX_LOOP_BYTES, count_kept_frames
 
 SHARED = Path(__file__).parents[4] / "shared"

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from fieldcam.types import Presence, Sighting
-from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.workflows.evaluation.comparison import compare_scans
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 

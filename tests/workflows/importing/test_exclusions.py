@@ -12,7 +12,7 @@ from support.cli import run
 from support.factories.clusters import RING
 from support.fake_clips import FIRST, SECOND
 
-from fieldcam.types.scans import ScanOutcome
+from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.cli.main import main
 from fieldcam.workflows.importing.requests import Outcome, Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import

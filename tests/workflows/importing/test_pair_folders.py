@@ -57,7 +57,7 @@ from fieldcam.types import (
     Status,
     StereoPair,
 )
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer

@@ -22,7 +22,7 @@ from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import BlockCreated, Calipered, SettingChanged
 from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import TAG_SIZE_MM, DataKind, PlannedRoute, PlannedStop, Presence, Setting
 from fieldcam.ui.demo.block import DAYS

@@ -42,7 +42,7 @@ from fieldcam.types import (
     SavedCapture,
     Status,
 )
-from fieldcam.types.scans import PASS_VIEWS
+from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.ui.cli import main
 from fieldcam.ui.demo.block import CALIBRATION, VISITS

@@ -28,7 +28,7 @@ from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import BlockCreated, Moved
 from fieldcam.types import Action, ScanState
-from fieldcam.types.scans import MAX_TURN_DEG, NextStep
+from fieldcam.types.fruitlet_lists import MAX_TURN_DEG, NextStep
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk import messages
 

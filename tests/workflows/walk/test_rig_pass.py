@@ -18,7 +18,7 @@ from fieldcam.season.queries.calibration import store_fixed_calibration
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, Preview
-from fieldcam.types.scans import PASS_VIEWS
+from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.types.state import WorkerConfig
 from fieldcam.ui.demo.block import CALIBRATION, VISITS
 from fieldcam.ui.demo.truth import load_truth

@@ -45,7 +45,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.scans import MAX_VIEWS, MOVES, PASS_VIEWS, FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import MAX_VIEWS, MOVES, PASS_VIEWS, FruitletList, NextStep
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.walk import build_band
 from fieldcam.worker.submission import VerdictReady

@@ -14,7 +14,7 @@ from fieldcam._util.text import format_count
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.checks import ListPhotos, load_next_check
-from fieldcam.types.scans import ScanOutcome
+from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.base_app import REPEAT_S
 from fieldcam.ui.tui.keys import MENU_BINDING, find_action_key, make_configurable

@@ -14,7 +14,7 @@ from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.commands.undo import redo
 from fieldcam.season.queries.checks import ListPhotos, load_list_photos
 from fieldcam.season.queries.history import load_last_photo
-from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Switch, Tone
 from fieldcam.ui.tui.base_app import BaseApp

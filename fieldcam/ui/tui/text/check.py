@@ -2,7 +2,7 @@
 
 from fieldcam.season.commands.checks import format_numbers
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet
 
 AMBIGUITIES = {
     Ambiguity.WHICH_CLUSTER: "This may be a neighbor.",

@@ -11,7 +11,7 @@ from fieldcam.season.queries.history import ClusterHistory
 from fieldcam.season.queries.strips import PRESENCE_LABELS
 from fieldcam.storage.journal.season import Capture, Correction, Scan
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.workflows.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 
 DAY_HEADINGS = ("<visit", "photos", "fruitlets", "mean mm", "<sizes, mm")

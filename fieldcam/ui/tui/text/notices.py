@@ -6,7 +6,7 @@ from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.season.commands.errors import Alternative
 from fieldcam.types import cluster_name
-from fieldcam.types.scans import NextStep
+from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady

@@ -7,7 +7,7 @@ from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
 from fieldcam.season.commands.visit import format_tags, format_unfinished
 from fieldcam.types import Answer, Presence, ScanState, Status
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import FIRST_VISIT_VIEWS, FruitletList, NextStep
+from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.keys import format_menu_hint, get_key_label

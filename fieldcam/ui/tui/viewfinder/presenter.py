@@ -23,7 +23,7 @@ from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.strips import draw_close_up, format_remark
 from fieldcam.types import ImageU8
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.tui.appearance import FILLS, Tone
 from fieldcam.ui.tui.dialogs.basic import ConfirmDialog
 from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets

@@ -19,7 +19,7 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.strips import format_remark
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.tui.appearance import Appearance, Tone
 from fieldcam.ui.tui.text.walk import Band, format_picture_hint, format_views
 from fieldcam.ui.tui.walk_view import WalkView

@@ -39,8 +39,8 @@ from fieldcam.types import (
     TagPose,
 )
 from fieldcam.types.aiming import Guide
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
-from fieldcam.types.scans import FruitletList
 from fieldcam.ui.tui.appearance import FILLS, Tone
 from fieldcam.workflows.walk.messages import Previewed
 

@@ -18,8 +18,7 @@ from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import DetectionRef, Ellipse, EntryId, Presence, Sighting, TagPose
 from fieldcam.types.aiming import measure_angle_deg
-from fieldcam.types.results import TYPICAL_DIAMETER_MM
-from fieldcam.types.scans import (
+from fieldcam.types.fruitlet_lists import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
     MOVES,
@@ -29,6 +28,7 @@ from fieldcam.types.scans import (
     NextStep,
     ScanOutcome,
 )
+from fieldcam.types.results import TYPICAL_DIAMETER_MM
 
 SEPARATE_DEG = 15.0
 """Views that are closer together hide the same fruitlets."""
