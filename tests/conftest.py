@@ -30,8 +30,8 @@ from support.recordings import WalkedDemo
 from support.supervisor import PATIENT, TESTS, Watch, Watched
 from support.synthetic_tags import tag_cells
 
-from fieldcam import api
 from fieldcam._util.system import lower_priority
+from fieldcam.api import pairs
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.main import NICENESS as WORKER_NICENESS
@@ -278,7 +278,7 @@ def one_worker(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture(autouse=True)
 def fresh_networks() -> None:
     """Keep the API from reusing networks, real or fake, that an earlier test loaded."""
-    api._loaded_pipeline.clear()  # noqa: SLF001
+    pairs._loaded_pipeline.clear()  # noqa: SLF001
 
 
 @pytest.fixture

@@ -20,18 +20,18 @@ from support.recordings import WalkedDemo
 from support.walks.grown import grown_field
 
 import fieldcam
-from fieldcam import api
+from fieldcam.api import clusters, data_folders, forecasts, pairs
 from fieldcam.storage.formats.images import read_image
 from fieldcam.vision.pipeline import Pipeline
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 PAIR = ("left.png", "right.png", "camera.yml")
 
 
 @pytest.fixture(scope="module", autouse=True)
 def fresh_networks() -> None:
     """Override the per-test fixture, so that this module loads the networks only once."""
-    api._loaded_pipeline.clear()  # noqa: SLF001
+    pairs._loaded_pipeline.clear()  # noqa: SLF001
 
 
 @pytest.fixture(scope="module")
@@ -73,8 +73,9 @@ def test_every_public_name_resolves() -> None:
 @pytest.mark.usefixtures("samples", "sample_season")
 @pytest.mark.integration
 def test_doctests() -> None:
-    failed, attempted = doctest.testmod(api)
-    assert failed == 0 and attempted > 10
+    for module in pairs, clusters, forecasts, data_folders:
+        failed, attempted = doctest.testmod(module)
+        assert failed == 0 and attempted > 0
 
 
 @pytest.mark.parametrize(
