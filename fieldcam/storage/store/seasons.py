@@ -306,8 +306,10 @@ def compute_checksum(key: str, lists: bytes) -> str:
 def get_code_version() -> str:
     """Return a hash of the code that makes lists and tables, which changes between releases too."""
     package = Path(str(files("fieldcam")))
-    paths = *sorted(package.glob("tracking/*.py")), package / "growth/rates.py"
-    paths += *sorted(package.glob("journal/*.py")), Path(__file__), package / "store/tables.py"
+    paths = [package / "growth/rates.py", Path(__file__), Path(__file__).with_name("tables.py")]
+    for folder in "tracking", "storage/journal":
+        # Unlike a glob, this fails if the folder has moved.
+        paths += sorted(path for path in (package / folder).iterdir() if path.suffix == ".py")
     return sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()
 
 
