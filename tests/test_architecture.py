@@ -13,7 +13,14 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
-UI_PACKAGES = ("tui", "session", "commands", "capturing", "camera", "store", "sync")
+UI_PACKAGES = (
+    "ui.tui",
+    "workflows.walk",
+    "season.commands",
+    "camera",
+    "storage.store",
+    "storage.sync",
+)
 """The packages that the UI process loads."""
 LOADED_LATER = ("camera.genapi.evaluator", "camera.uvc.stream", "camera.uvc.mjpeg")
 """Modules of those packages that are imported only on demand, or only by a subprocess."""
@@ -46,7 +53,7 @@ def imports() -> grimp.ImportGraph:
 @pytest.mark.integration
 def test_ui_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
     modules = (
-        name for room in UI_PACKAGES for name in imports.find_descendants(f"fieldcam.{room}")
+        name for package in UI_PACKAGES for name in imports.find_descendants(f"fieldcam.{package}")
     )
     at_once = (name for name in modules if not name.partition(".")[2].startswith(LOADED_LATER))
     assert loaded_by(f"import {', '.join(sorted(at_once))}") & HEAVY == {"textual"}
@@ -79,16 +86,17 @@ def test_caliper_forecast_does_not_load_the_database() -> None:
 @pytest.mark.parametrize(
     ("pattern", "only_in"),
     [
-        (r"\b(SELECT|INSERT INTO|UPDATE|DELETE FROM) ", {"store"}),
-        (r"\b(database|db)(\[|\.(execute|query|conn|table))", {"store"}),
+        (r"\b(SELECT|INSERT INTO|UPDATE|DELETE FROM) ", {"storage/store"}),
+        (r"\b(database|db)(\[|\.(execute|query|conn|table))", {"storage/store"}),
         (r"sys\.executable", {"_util"}),
         (r"look_up\(\s*[\w.]+,\s*lambda", set()),
-        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "demo", "cli"}),
+        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"ui/tui", "ui/demo", "ui/cli"}),
     ],
 )
 def test_package_specific_code_stays_in_its_package(pattern: str, only_in: set[str]) -> None:
     found = (path for path in PACKAGE.rglob("*.py") if re.search(pattern, path.read_text()))
-    assert not [path for path in found if path.relative_to(PACKAGE).parts[0] not in only_in]
+    allowed = {PACKAGE / package for package in only_in}
+    assert not [path for path in found if allowed.isdisjoint(path.parents)]
 
 
 def test_layer_diagram_matches_import_contracts() -> None:
@@ -111,8 +119,8 @@ def test_files_named_in_the_diagram_exist() -> None:
 
 
 def test_dotted_names_in_the_guide_exist() -> None:
-    rooms = "|".join(path.name for path in PACKAGE.iterdir() if path.is_dir())
+    packages = "|".join(path.name for path in PACKAGE.iterdir() if path.is_dir())
     named = re.findall(
-        rf"`((?:{rooms})\.[\w.]+)`", (ROOT / "docs/development/developer-guide.md").read_text()
+        rf"`((?:{packages})\.[\w.]+)`", (ROOT / "docs/development/developer-guide.md").read_text()
     )
     assert named and all(pkgutil.resolve_name(f"fieldcam.{name}") is not None for name in named)

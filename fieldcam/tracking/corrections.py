@@ -1,6 +1,6 @@
 """Correcting and confirming a list without a data folder, for the Python API and for evaluation.
 
-The app stores the same statements as events, from which `storage/journal/lists.py` makes the same input.
+The app stores the same statements as events, and `storage/journal/lists.py` converts those.
 """
 
 from dataclasses import dataclass, replace

@@ -1,6 +1,6 @@
 """Reconciling several crews' work: block identity and conflicts.
 
-`fieldcam.storage.journal.fold` explains how their events are combined. Every change here is a new entry.
+`storage/journal/fold.py` explains how their events are combined. Every change here is a new entry.
 """
 
 from collections.abc import Iterator

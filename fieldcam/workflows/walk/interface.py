@@ -21,7 +21,7 @@ class Walk(Protocol):
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
-        """Queue a command from `season/commands/`, to be called with the open visit and these arguments.
+        """Queue one of `season/commands/`, to be called with the open visit and these arguments.
 
         The answer is a message such as `Done`, `Refused` or `ConfirmationRequested`.
         """

@@ -36,7 +36,7 @@ def test_every_alternative_has_message() -> None:
     assert {instead for _, instead in SENTENCES} == {*Alternative, None}
 
 
-def test_session_messages_name_no_keys() -> None:
+def test_walk_messages_name_no_keys() -> None:
     folder = Path(fieldcam.workflows.walk.__path__[0])
     code = "\n".join(path.read_text(encoding="utf-8") for path in folder.rglob("*.py"))
     texts = re.sub(r'"""(?:.|\n)*?"""|#.*|\.convert\("."\)', "", code)
