@@ -27,7 +27,7 @@ class Answer(StrEnum):
 
 
 class NumberScope(StrEnum):
-    """What the operator vouched for by confirming a number in a photo, from most to least."""
+    """What the operator has stated by confirming a number in a photo, from widest to narrowest."""
 
     LINK = "link"
     """That it is the fruitlet that had this number on the visit before."""

@@ -545,7 +545,7 @@ class CaptureMachine:
             self._closed.discard(tag_id)
 
     def _lacks_views(self, tag_id: int) -> bool:
-        """Return whether a cluster is due, and this stay has neither a result nor a question."""
+        """Return whether a cluster is due, and has had no usable pass since the camera came."""
         stop = self._route.find_stop(tag_id)
         state = self._route.get_state(tag_id)
         # A cluster that was bare on an earlier day needs no scan, but may have one.

@@ -377,7 +377,7 @@ def _renumber(
         row: The row of that list whose new number the operator gave.
         changes: The new number for each old one, including that of `row`.
         since: The first day whose detections are renumbered, or None for `day`.
-        scope: What the operator vouches for with that row's number.
+        scope: How much the operator confirms by giving that row its number.
     """
     first_day = since or day
     changed = {}
@@ -408,7 +408,7 @@ def confirm_last_photos(
     """Return the events that mark `number` as confirmed by the operator in a fruitlet's photos.
 
     `refs` are its detections, oldest first. Only those from the same day as the last are confirmed.
-    A confirmation does not replace one of the same number that vouches for more.
+    A detection is skipped if its number is already confirmed with a wider `NumberScope`.
     """
     if not refs:
         return []

@@ -74,7 +74,10 @@ def _parse_time(text: str) -> datetime | None:
 
 
 def _parse_name(name: str) -> tuple[datetime | None, bool]:
-    """Return the time in a file's name, or noon if it has only a date, and which it has."""
+    """Return the time in a file's name, and whether that includes the hour.
+
+    A date alone gives noon, and a name without one gives None.
+    """
     if (found := NAMED_TIME.search(name)) is None:
         return None, False
     year, month, day, hour, minute, second = found.groups()

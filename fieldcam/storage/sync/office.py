@@ -282,7 +282,7 @@ def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
             is_cloned=device in known and known[device].is_cloned,
             gaps=numbers.find_gaps(device),
             missing=missed[device],
-            refused=_list_reasons(receipts.get(device, Receipt()), named=device in names),
+            refused=_list_reasons(receipts.get(device, Receipt()), is_admitted=device in names),
             is_retired=format_fingerprint(device) in read_retired(data),
             earlier_name="" if device in names else given.get(device, ""),
         )
@@ -292,21 +292,16 @@ def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
     )
 
 
-def _list_reasons(receipt: Receipt, *, named: bool) -> tuple[str, ...]:
+def _list_reasons(receipt: Receipt, *, is_admitted: bool) -> tuple[str, ...]:
     """Return the distinct reasons why a device's logs were rejected, sorted.
 
-    If the device is `named` by now, the reason "unnamed" is reworded to say that the logs arrived
-    earlier.
+    A device that the office has admitted since then needs no admission, but another ingest.
     """
-    reasons = receipt.refused.values()
-    return tuple(
-        sorted(
-            {
-                ARRIVED_BEFORE_NAMING if named and reason == NOT_ADMITTED else reason
-                for reason in reasons
-            }
-        )
-    )
+    reasons = set(receipt.refused.values())
+    if is_admitted and NOT_ADMITTED in reasons:
+        reasons.remove(NOT_ADMITTED)
+        reasons.add(ARRIVED_BEFORE_NAMING)
+    return tuple(sorted(reasons))
 
 
 def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:

@@ -246,11 +246,17 @@ class DemoApp(FieldcamApp):
 def run_demo(
     path: Path, networks: Path, is_season: bool = False, viewfinder: ListenAddress | None = None
 ) -> None:
-    """Run the demo until the user quits. A season is opened instead of being walked."""
+    """Run the demo until the user quits.
+
+    With `is_season`, the folder at `path` already has both visits, and the app opens on the advice.
+    """
     with open_with_tables(path, DataKind.SIMULATED) as store:
         lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
         run = DemoRun(store, networks)
-        run.resume_season() if is_season else run.begin(0)
+        if is_season:
+            run.resume_season()
+        else:
+            run.begin(0)
         create = partial(DemoApp, run, is_season)
         run_app(
             run.start_walk,

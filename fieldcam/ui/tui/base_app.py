@@ -243,7 +243,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     def _display(self, screen: Screen[Any], renderable: RenderableType | None) -> None:
         """Update the terminal, and call the `paint_callbacks` of the regions that it paints.
 
-        Textual renders all widgets between two that have changed, but writes only those two.
+        A picture must be sent again only if text was written over it. Textual also renders widgets
+        that it does not write, so only the spans of the update tell which ones were overwritten.
         """
         super()._display(screen, None if self._drops_frames() else renderable)
         painted = [self.size.region]

@@ -59,7 +59,8 @@ REMEDIES = {
     " cluster once with the tag in view.",
     ReasonCode.STRETCHED: "The tag is not square. Use a flat card and the unedited video.",
     ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
-    ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",
+    ReasonCode.NO_FRUITLETS: "No fruitlet was found. If the cluster still has fruit, film it again"
+    " with the fruit in the center.",
     ReasonCode.CARD_SWUNG: "The card swung, or the fruit moved. Hold the card still.",
     ReasonCode.BAD_FIT: "The fruit could not be followed. Move slowly, and keep the spur still.",
 }

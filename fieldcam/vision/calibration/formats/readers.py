@@ -89,11 +89,12 @@ class SensorWindow:
 
     def apply(self, matrix: Array) -> Array:
         """Adjust a full-sensor (3, 3) camera or (3, 4) projection matrix to this window."""
-        moved = np.eye(3)
-        finer = 0.5 * (1 / np.array([self.binning_x, self.binning_y]) - 1)
-        moved[0] = 1 / self.binning_x, 0, finer[0] - self.x_px / self.binning_x
-        moved[1] = 0, 1 / self.binning_y, finer[1] - self.y_px / self.binning_y
-        return moved @ matrix
+        binning = np.array([self.binning_x, self.binning_y])
+        # Coordinates name pixel centers, and the first binned pixel's is in the middle of its bin.
+        origin_px = np.array([self.x_px, self.y_px]) + (binning - 1) / 2
+        to_window = np.diag([*(1 / binning), 1.0])
+        to_window[:2, 2] = -origin_px / binning
+        return to_window @ matrix
 
 
 def read_sensor_window(document: CalibrationDocument, size_px: tuple[int, int]) -> SensorWindow:
