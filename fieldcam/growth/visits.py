@@ -81,6 +81,11 @@ class BlockVisit:
         return next(reversed(sized or fallen or known), None)
 
 
+def is_same_visit(day: date, other: date) -> bool:
+    """Return whether two days are too close together for a growth rate between them."""
+    return abs((day - other).days) < MIN_DAYS
+
+
 def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
     """Group a block's measurements into visits, in date order.
 
@@ -99,7 +104,7 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
         for days in schedule:
             day = days[0]
             during = [k for k, span in enumerate(spans) if span[0] <= day <= span[-1]]
-            during += [k for other, k in paired.items() if abs((day - other).days) < MIN_DAYS]
+            during += [k for other, k in paired.items() if is_same_visit(day, other)]
             if (index := paired.get(day, [*during, len(visits)][0])) == len(visits):
                 visits.append({})
             visits[index][schedule] = (*visits[index].get(schedule, ()), *days)

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, Protocol, Self
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.growth.visits import is_same_visit
 from fieldcam.types import (
     AnalysisResult,
     Answer,
@@ -421,9 +421,8 @@ def _is_explained(day: date, known: Mapping[date, FruitletList]) -> bool:
     bare, an unknown first scan still decides whether the cluster is part of the sample.
     """
     for known_on, fruitlet_list in known.items():
-        is_same_visit = abs((known_on - day).days) < MIN_DAYS
         is_settled_later = known_on > day and (fruitlet_list.present > 0 or min(known) < day)
-        if is_same_visit or is_settled_later:
+        if is_same_visit(known_on, day) or is_settled_later:
             return True
     return False
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 
-from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.growth.visits import is_same_visit
 from fieldcam.season.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
@@ -60,10 +60,8 @@ def check_size_coverage(season: StoredSeason, day: date) -> dict[int, bool]:
     for tag_id in season.clusters:
         visit_lists = []
         for on, fruitlet_list in season.load_lists(tag_id).by_day.items():
-            is_same_visit = (
-                fruitlet_list.source is SizeSource.PHONE and abs((on - day).days) < MIN_DAYS
-            )
-            if on == day or is_same_visit:
+            is_filmed = fruitlet_list.source is SizeSource.PHONE
+            if on == day or (is_filmed and is_same_visit(on, day)):
                 visit_lists.append(fruitlet_list)
         if visit_lists:
             judged[tag_id] = not all(

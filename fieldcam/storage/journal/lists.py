@@ -10,7 +10,7 @@ from datetime import date
 
 import msgspec
 
-from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.attempts import choose_attempt
 from fieldcam.storage.journal.entries import Entry, Statement
@@ -70,7 +70,7 @@ class ClusterLists:
 
     def has_outcome_near(self, day: date) -> bool:
         """Return whether the cluster is measured or bare on any day of the same visit."""
-        return any(abs((known_on - day).days) < MIN_DAYS for known_on in self.by_day)
+        return any(is_same_visit(known_on, day) for known_on in self.by_day)
 
 
 def compute_lists(
