@@ -54,11 +54,6 @@ _MEMORY_FILES = (
 )
 """The files with a control group's limits and its use. The last pair is that of version 1."""
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
-MALLOC_OPTIONS = {
-    _M_ARENA_MAX: 1,  # The number of heaps.
-    _M_MMAP_THRESHOLD: 2_000_000,  # A photo gets its own pages, and a preview does not.
-    _M_TRIM_THRESHOLD: 16_000_000,  # With less, each preview would shrink the heap again.
-}
 UNKNOWN_DISK = ""
 """Stands for memory, and for a view of other folders, which may be on any disk."""
 _WITHOUT_INODES = re.compile(r"fat|msdos|fuse|cifs|smb|udf|vboxsf|9p", re.IGNORECASE)
@@ -431,18 +426,23 @@ def keep_heap_small() -> None:
     The GNU C library otherwise gives each thread its own, which keeps up to 64 MB after the thread
     has worked on a photo. Other C libraries do not.
     """
-    if sys.platform == "linux":
-        with suppress(AttributeError):  # musl has no such function.
-            for option, value in MALLOC_OPTIONS.items():
-                ctypes.CDLL(None).mallopt(option, value)
+    _set_malloc_option(_M_ARENA_MAX, 1)
+    # A photo gets its own pages, and a preview does not.
+    _set_malloc_option(_M_MMAP_THRESHOLD, 2_000_000)
+    # With less, each preview would shrink the heap again.
+    _set_malloc_option(_M_TRIM_THRESHOLD, 16_000_000)
 
 
 def reuse_large_buffers() -> None:
     """Keep freed images in the heap, because new pages cost more than most operations on them."""
+    _set_malloc_option(_M_MMAP_THRESHOLD, 32_000_000)
+    _set_malloc_option(_M_TRIM_THRESHOLD, 64_000_000)
+
+
+def _set_malloc_option(option: int, value: int) -> None:
     if sys.platform == "linux":
         with suppress(AttributeError):  # musl has no such function.
-            ctypes.CDLL(None).mallopt(_M_MMAP_THRESHOLD, 32_000_000)
-            ctypes.CDLL(None).mallopt(_M_TRIM_THRESHOLD, 64_000_000)
+            ctypes.CDLL(None).mallopt(option, value)
 
 
 def enlarge_pipe(descriptor: int) -> None:

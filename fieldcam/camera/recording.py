@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
 
 from fieldcam._util import system
+from fieldcam._util.cores import LIVE_VIEW_NICENESS
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import IncompleteFrameError, VideoError
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySideFrame
@@ -23,8 +24,6 @@ if TYPE_CHECKING:
     from fieldcam.storage.formats.video import VideoReader
 
 PREVIEW_STEP = 2
-NICENESS = 3
-"""The response to a key comes before the decoding."""
 TIMEOUT_S = 60.0
 MEMORY_BYTES = 3 << 30
 CRASHES = SubprocessExitedError, TimeoutError, MemoryError
@@ -179,7 +178,7 @@ _readers: list[VideoReader] = []
 
 def _open(path: Path) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
-    system.lower_priority(NICENESS)
+    system.lower_priority(LIVE_VIEW_NICENESS)
     system.reuse_large_buffers()
     from fieldcam.storage.formats.video import VideoReader
 

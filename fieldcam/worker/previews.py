@@ -12,6 +12,7 @@ import numpy as np
 from PIL import Image
 
 from fieldcam._util import system
+from fieldcam._util.cores import LIVE_VIEW_NICENESS
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, Preview
@@ -22,8 +23,6 @@ if TYPE_CHECKING:
     from fieldcam.vision.live_rings import RingFollower
     from fieldcam.vision.previews import PreviewSequence
 
-NICENESS = 3
-"""The response to a key comes first, but the live view comes well before the networks."""
 TIMEOUT_S = 20.0
 """The first preview includes loading OpenCV, while the worker loads its networks."""
 
@@ -119,6 +118,6 @@ def _get_state() -> tuple["PreviewSequence", "RingFollower"]:
     from fieldcam.vision.live_rings import RingFollower
     from fieldcam.vision.previews import PreviewSequence
 
-    system.lower_priority(NICENESS)
+    system.lower_priority(LIVE_VIEW_NICENESS)
     cv2.setNumThreads(1)  # The networks need the cores.
     return PreviewSequence(), RingFollower()
