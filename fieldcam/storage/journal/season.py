@@ -3,7 +3,7 @@
 These are immutable values. They hold only active events, without undone or replaced ones.
 """
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from functools import cached_property
@@ -294,17 +294,18 @@ class Capture:
 
 def group_by_pass(captures: Iterable[Capture]) -> list[list[Capture]]:
     """Group captures by their pass. A single photo is a group of its own."""
-    groups: dict[Hashable, list[Capture]] = {}
-    for capture in captures:
-        groups.setdefault(capture.pass_key, []).append(capture)
-    return list(groups.values())
+    return _group(captures, lambda capture: capture.pass_key)
 
 
 def group_by_analysis(captures: Iterable[Capture]) -> list[list[Capture]]:
     """Group captures so that analyzing the first of each group gives all of them a result."""
+    return _group(captures, lambda capture: capture.analysis_key)
+
+
+def _group(captures: Iterable[Capture], key: Callable[[Capture], Hashable]) -> list[list[Capture]]:
     groups: dict[Hashable, list[Capture]] = {}
     for capture in captures:
-        groups.setdefault(capture.analysis_key, []).append(capture)
+        groups.setdefault(key(capture), []).append(capture)
     return list(groups.values())
 
 
