@@ -5,7 +5,7 @@ which network runs where.
 """
 
 import os
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from fieldcam._util.subprocesses import run_task
 from fieldcam.errors import InputError
@@ -91,3 +91,17 @@ def describe_fallback(providers: Mapping[str, str]) -> str:
     if not requested or not networks:
         return ""
     return f"The CPU runs these networks instead of {requested}: {networks}. See `fieldcam doctor`."
+
+
+class FallbackWarnings:
+    """A filter that passes each of a run's warnings about a fallback to the CPU only once."""
+
+    def __init__(self) -> None:
+        self._given: set[str] = set()
+
+    def report(self, providers: Mapping[str, str], warn: Callable[[str], object]) -> None:
+        """Call `warn` if a result's `providers` show a fallback that was not reported yet."""
+        warning = describe_fallback(providers)
+        if warning and warning not in self._given:
+            self._given.add(warning)
+            warn(warning)

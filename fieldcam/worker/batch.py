@@ -40,7 +40,7 @@ from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
 from fieldcam.vision.providers import (
-    describe_fallback,
+    FallbackWarnings,
     make_cpu_environment,
     read_requested_providers,
 )
@@ -214,7 +214,7 @@ class Pool:
     pack: Callable[[SavedCapture], object]
     explain: Callable[[BaseException], FieldcamError]
     """A function that converts an executor's exception to the pair's error."""
-    _warnings: set[str] = field(default_factory=set)
+    _fallbacks: FallbackWarnings = field(default_factory=FallbackWarnings)
     """The warnings about execution providers that were already logged."""
 
     def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[bytes]:
@@ -233,10 +233,7 @@ class Pool:
         if error is not None:
             raise error if isinstance(error, FieldcamError) else self.explain(error)
         result = parse_result(done.result())
-        warning = describe_fallback(result.decoded.providers)
-        if warning and warning not in self._warnings:
-            self._warnings.add(warning)
-            logging.getLogger(__name__).warning(warning)
+        self._fallbacks.report(result.decoded.providers, logging.getLogger(__name__).warning)
         return result
 
 

@@ -27,7 +27,7 @@ from fieldcam.types import AnalysisResult, EntryId, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
-from fieldcam.vision.providers import describe_fallback
+from fieldcam.vision.providers import FallbackWarnings
 from fieldcam.worker.protocol import Analyze
 from fieldcam.worker.submission import (
     MAX_ATTEMPTS,
@@ -101,8 +101,7 @@ class AnalysisQueue:
     """The captures that were analyzed again because their result was unreadable."""
     _views: dict[int, deque[EntryId]] = field(default_factory=dict)
     """The new views that await their result, by tag. Only the first of each is at the worker."""
-    _warnings: set[str] = field(default_factory=set)
-    """The warnings about execution providers that were already sent."""
+    _fallbacks: FallbackWarnings = field(default_factory=FallbackWarnings)
 
     @property
     def tags(self) -> frozenset[int]:
@@ -287,10 +286,8 @@ class AnalysisQueue:
             self._release_view(saved.key)
         self.notify(self._continue_scan(message))
         if isinstance(message, VerdictReady):
-            warning = describe_fallback(done.result().decoded.providers)
-            if warning and warning not in self._warnings:
-                self._warnings.add(warning)
-                self.notify(ProviderFailed(warning))
+            providers = done.result().decoded.providers
+            self._fallbacks.report(providers, lambda text: self.notify(ProviderFailed(text)))
 
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed
