@@ -149,7 +149,7 @@ def render_both_sides(framed: FramedCluster, sharp_mm: float | None = None) -> S
     left, right = (
         _render_side(renderer, x, sharp_mm) for x in (0.0, renderer.calibration.baseline_mm)
     )
-    return StereoViews(framed, left, right, compute_truth(renderer, left, right))
+    return StereoViews(framed, left, right, compute_truth(renderer, left))
 
 
 def _render_side(renderer: Renderer, camera_x_mm: float, sharp_mm: float | None) -> CameraView:

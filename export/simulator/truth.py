@@ -54,15 +54,11 @@ class TrueFruitlet:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Truth:
-    """The ground truth in the rectified left image, including disparity."""
+    """The ground truth in the rectified left image."""
 
     tag_id: int
     tag_center_mm: tuple[float, float, float]
     fruitlets: tuple[TrueFruitlet, ...]
-    left_disparity_px: FloatMap
-    """(H, W), with NaN where nothing is hit."""
-    left_matched: BoolMask
-    """An (H, W) mask of the points that are also visible in the right image."""
 
     @property
     def target(self) -> tuple[TrueFruitlet, ...]:
@@ -70,15 +66,13 @@ class Truth:
         return tuple(f for f in self.fruitlets if f.in_target)
 
 
-def compute_truth(renderer: Renderer, left: CameraView, right: CameraView) -> Truth:
-    """Compute the ground truth from left and right images that cover the same rows."""
+def compute_truth(renderer: Renderer, left: CameraView) -> Truth:
+    """Compute the ground truth of a rendered left image."""
     x, y, z = renderer.pose.apply(renderer.scene.tag_center_mm).tolist()
     return Truth(
         tag_id=renderer.scene.tag_id,
         tag_center_mm=(x, y, z),
         fruitlets=true_fruitlets(renderer, left),
-        left_disparity_px=compute_disparity(renderer, left),
-        left_matched=compute_covisibility(renderer, left, right),
     )
 
 
