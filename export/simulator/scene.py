@@ -18,7 +18,7 @@ from export.simulator.anatomy import Anatomy, make_fruitlet, make_stalk
 from export.simulator.materials import HAIR, Style, jitter_color, mix_colors
 from export.simulator.meshes import CARD_LENGTH_MM, CARD_MM, F32, Mesh, MeshPart
 from export.simulator.plan import ClusterPlan
-from fieldcam.types import TAG_SIZE_MM, Floats
+from fieldcam.types import Floats
 
 NEIGHBOR_ID = -1
 SPUR_ROTATION_RAD = 0.31
@@ -280,20 +280,6 @@ def build_scene(
     return Scene(
         tuple(meshes + tag_meshes), tuple(fruitlets), plan.tag_id, center, rotation, style, on_spur
     )
-
-
-def occlude_tag(scene: Scene, fraction: float) -> Scene:
-    """Add a leaf that occludes the upper `fraction` of the tag."""
-    length_mm = 3.0 * TAG_SIZE_MM
-    width_mm = 1.5 * TAG_SIZE_MM
-    leaf = shapes.make_leaf(length_mm, width_mm, 0.15, 0.1, 0.0, scene.style.leaf)
-    lower_edge_mm = (fraction - 0.5) * TAG_SIZE_MM
-    foot_mm = np.array([-length_mm / 2, lower_edge_mm - 0.45 * width_mm, -6.0], np.float32)
-    # The operator looks along the tag's z axis, and the leaf bends along its own -z.
-    facing = np.diag([1.0, -1.0, -1.0]).astype(np.float32)
-    on_tag = leaf.transform(facing, foot_mm)
-    covering = on_tag.transform(scene.tag_rotation, scene.tag_center_mm)
-    return replace(scene, meshes=(*scene.meshes, covering))
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -24,8 +24,6 @@ Measured = tuple[date, Sighting]
 """A sighting and its date."""
 RANGE_OF_FIVE = 2.326
 """The expected range of five standard normal values (d2 in control charts)."""
-USUAL_SD_MM, SD_SPREAD, WORST_SD_MM = 0.14, 0.5, 0.5
-"""The log-normal distribution of the standard deviations that the camera reports, and their cap."""
 REFERENCE_COUNT = 20
 """The number of fastest fruitlets in the block that form the reference (Greene et al. 2013)."""
 CUTOFF_FRACTION = 0.5
@@ -78,12 +76,6 @@ def find_endpoints(
 def is_present(seen: Measured | None) -> bool:
     """Return whether a fruitlet was seen on the tree, with or without a size."""
     return seen is not None and seen[1].is_present
-
-
-def sample_reported_sds_mm(rng: np.random.Generator, count: int) -> Floats:
-    """Draw (count,) random standard deviations like those the camera reports for sizes."""
-    drawn = USUAL_SD_MM * np.exp(SD_SPREAD * rng.normal(size=count))
-    return np.asarray(np.minimum(drawn, WORST_SD_MM))
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,6 @@ from export.simulator.meshes import F32, I32
 from export.simulator.plan import BlockPlan, FruitletPlan
 from export.simulator.render import CameraPose
 from export.simulator.scene import SceneFruitlet, lay_out_cluster
-from fieldcam.growth.rates import sample_reported_sds_mm
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -42,6 +41,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.serialization import dump_json
+from support.factories.blocks import sample_reported_sds_mm
 
 NO_BALL = -1
 BACKGROUND_MM = 650.0

@@ -149,24 +149,6 @@ def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
     assert judged(found).reasons[0].code is expected
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize("fraction", [0.2, 1.0])
-def test_simulated_leaf_occludes_the_tag_in_both_images(fraction: float) -> None:
-    from export.simulator import BlockPlan
-    from export.simulator.capture import draw_shot, get_calibration
-    from export.simulator.render import find_tag_occluders
-    from export.simulator.scene import build_scene, occlude_tag
-
-    block = BlockPlan.plan(6_000_090, 1)
-    plan, camera = block.clusters[0], get_calibration(block)
-    covered = occlude_tag(build_scene(plan, 0.0), fraction)
-    shot = draw_shot(plan, covered, 0.0, 0, camera)
-    leaf = len(covered.meshes) - 1
-    for camera_x_mm in (0.0, camera.baseline_mm):
-        hiding = find_tag_occluders(covered, shot.pose, (camera_x_mm,))
-        assert leaf in hiding
-
-
 def test_dark_background_fruit_does_not_make_the_image_dark() -> None:
     gray = texture() // 8
     gray[100:136, 300:336] = 150

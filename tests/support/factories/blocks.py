@@ -8,7 +8,7 @@ import numpy as np
 
 from export.simulator.plan import BlockPlan, FruitletPlan
 from fieldcam.growth.forecast import Forecast
-from fieldcam.growth.rates import NOISE, sample_reported_sds_mm
+from fieldcam.growth.rates import NOISE
 from fieldcam.growth.reference import Reference
 from fieldcam.types import (
     BlockRecord,
@@ -21,6 +21,8 @@ from fieldcam.types import (
 )
 from support.factories.list_errors import ListErrors, add_list_errors
 
+USUAL_SD_MM, SD_SPREAD, WORST_SD_MM = 0.14, 0.5, 0.5
+"""The log-normal distribution of the standard deviations that the camera reports, and their cap."""
 FIRST_DAY = date(2026, 5, 10)
 NOT_SEEN_BY_CAMERA = 0.1
 
@@ -102,6 +104,12 @@ def true_set_pct(block: BlockPlan, start: int, end: int) -> float:
     hangs = np.array([f.plan.is_present(end) for f in fruitlets])
     reference = np.sort(rates[hangs])[-20:].mean()
     return float(100.0 * (hangs & (rates > reference / 2)).mean())
+
+
+def sample_reported_sds_mm(rng: np.random.Generator, count: int) -> Floats:
+    """Draw (count,) random standard deviations like those the camera reports for sizes."""
+    drawn = USUAL_SD_MM * np.exp(SD_SPREAD * rng.normal(size=count))
+    return np.asarray(np.minimum(drawn, WORST_SD_MM))
 
 
 def _sds(rng: np.random.Generator, count: int, measuring: Measuring) -> Floats:
