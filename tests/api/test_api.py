@@ -95,6 +95,20 @@ def test_example_script(capsys: Capture, script: str, printed: str) -> None:
 
 
 @pytest.mark.integration
+@pytest.mark.usefixtures("samples")
+def test_paper_example_has_the_sizes_of_the_paper_method_and_a_forecast() -> None:
+    names = runpy.run_path(str(ROOT / "examples/paper_pipeline.py"))
+    expected = fieldcam.size(*PAIR, method="paper").analysis
+    assert expected.tag is not None
+    ((first,), _) = names["views"][expected.tag.id].values()
+    sizes_mm = [fruit.diameter_mm for fruit in expected.target]
+    assert sizes_mm and [fruit.diameter_mm for fruit in first.result.target] == sizes_mm
+    # The fastest of the demo's fruitlets grow by about 0.7 mm/day.
+    assert 0.3 < names["forecast"].reference.rate_mm_per_day < 0.8
+    assert names["forecast"].clusters == 2
+
+
+@pytest.mark.integration
 @pytest.mark.usefixtures("samples", "sample_season")
 def test_readme_example(capsys: Capture) -> None:
     (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
