@@ -1,10 +1,13 @@
 """Architecture checks: imports, package boundaries and the documented layer diagram."""
 
+import ast
 import pkgutil
 import re
 import subprocess
 import sys
 import tomllib
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 
 import grimp
@@ -102,11 +105,16 @@ def test_package_specific_code_stays_in_its_package(pattern: str, only_in: set[s
 def test_layer_diagram_matches_import_contracts() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
     (layers,) = (each for each in contracts["contracts"] if each["id"] == "layers")
-    page = (ROOT / "docs/development/architecture.md").read_text()
-    drawn = re.search(r"<!-- layers -->\n```text\n(.*?)```", page, re.DOTALL)
-    assert drawn is not None
-    lines = [re.split(r" {2,}", line)[0] for line in drawn[1].splitlines()]
-    assert lines == layers["layers"]
+    picture = (ROOT / "docs/development/architecture.svg").read_text()
+    boxes = re.findall(r'translate\(\d+ (\d+)\).*?"bold">(\w+)<', picture)
+    rows = [" | ".join(name for _, name in row) for _, row in groupby(boxes, itemgetter(0))]
+    assert [*rows, "errors | _version"] == layers["layers"]
+
+
+def test_each_package_names_a_module_to_read_first() -> None:
+    for init in PACKAGE.glob("*/__init__.py"):
+        named = re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(init.read_text())) or "")
+        assert any((init.parent / name).is_file() for name in named), init
 
 
 def test_files_named_in_the_diagram_exist() -> None:
