@@ -28,8 +28,8 @@ from fieldcam.vision.templates import (
     find_match,
 )
 
-HISTORY_BYTES = 64_000_000
-"""About seven seconds of frames. A result that is older than these gets no rings."""
+HISTORY_FRAMES = 56
+"""About six seconds of frames. A result that is older than these gets no rings."""
 SEARCH_RADIUS, AGREEMENT_RADIUS = 1.0, 0.3
 """How far the body's shift is searched, and each fruitlet's own match from it, in fruit widths."""
 TEMPLATE_MOMENTUM = 0.85
@@ -53,7 +53,7 @@ class RingFollower:
     """The rings of one camera's previews, which it must be given in order."""
 
     def __init__(self) -> None:
-        self._frames: deque[LiveFrame] = deque()
+        self._frames: deque[LiveFrame] = deque(maxlen=HISTORY_FRAMES)
         self._source: RingSource | None = None
         self._body: _Body | None = None
 
@@ -62,10 +62,10 @@ class RingFollower:
     ) -> tuple[LiveRing, ...]:
         """Return the rings of the latest list in the next frame, or none if they may be wrong."""
         self._frames.append(frame)
-        if len(self._frames) * frame.image.nbytes > HISTORY_BYTES:
-            self._frames.popleft()
         new_frames = [frame]
-        if source != self._source:
+        # A view that found no fruit has not changed the list, and has no templates to offer.
+        is_empty = source is not None and not any(fruit.is_detected for fruit in source.fruitlets)
+        if source != self._source and not is_empty:
             self._source = source
             self._body = None
             times_s = [earlier.time_s for earlier in self._frames]

@@ -77,6 +77,22 @@ def test_rings_go_once_too_little_fruit_agrees(hidden: tuple[int, ...], last_fra
     assert shown == [index <= last_frame for index in range(12)]
 
 
+def test_large_frames_are_kept_for_a_result_that_is_four_seconds_late() -> None:
+    follower = RingFollower()
+    for index in range(41):
+        frame = draw_frame(index)
+        frame = frame._replace(image=np.pad(frame.image, ((0, 100), (0, 400), (0, 0))))
+        rings = follower.follow(frame, SOURCE if index == 40 else None, CalibratedCamera(CAMERA))
+    check_rings(rings, 40)
+
+
+def test_view_that_found_no_fruit_leaves_the_rings() -> None:
+    missed = tuple(replace(fruitlet, is_detected=False) for fruitlet in SOURCE.fruitlets)
+    follower = RingFollower()
+    for index, source in enumerate((SOURCE, SOURCE, RingSource(1 / 8, missed))):
+        check_rings(follower.follow(draw_frame(index), source, CalibratedCamera(CAMERA)), index)
+
+
 def test_view_without_a_frame_gets_no_rings() -> None:
     unknown = replace(SOURCE, time_s=-1.0)
     assert not RingFollower().follow(draw_frame(0), unknown, CalibratedCamera(CAMERA))
