@@ -108,8 +108,10 @@ class RingSource:
             return None
         fruitlets = []
         for row in listed.fruitlets:
-            if row.refs and row.place_mm is not None:
-                is_detected = any(ref.view == view for ref in row.refs)
+            is_detected = any(ref.view == view for ref in row.refs)
+            # The other views predict its place, which is often wrong if few of them show it.
+            is_located = is_detected or 2 * len(row.refs) >= len(listed.used)
+            if is_located and row.place_mm is not None:
                 fruitlets.append(
                     RingFruitlet(row.number, row.place_mm, row.diameter_mm, is_detected)
                 )

@@ -2,13 +2,15 @@
 
 The fruitlets of a cluster turn as one body, by the turn that `previews.py` finds between frames.
 Only the body's shift is then unknown, and all fruitlets' templates vote on it. So a leaf cannot
-drag one ring away, and a fruitlet that comes out from behind one is found again.
+drag one ring away, and a fruitlet that comes out from behind one is found again. The matches also
+correct the turn, whose errors would add up.
 
 A view's result arrives seconds after its frame, and catches up through the frames since.
 """
 
 import math
 from collections import deque
+from collections.abc import Mapping
 from typing import NamedTuple
 
 import cv2
@@ -36,6 +38,12 @@ TEMPLATE_MOMENTUM = 0.85
 """The weight of the earlier frames in a template."""
 MAX_LONE_FRAMES = 6
 """One template alone may be on a leaf, so after this many frames, a second must agree with it."""
+MAX_UNMATCHED_FRAMES = 16
+"""A fruitlet that no template has found for longer loses its ring until it is found again."""
+TURN_SD_DEG, MATCH_SD = 2.0, 0.1
+"""The error of the turn between two frames, and that of a match in fruit widths."""
+SWAY_GAIN = 0.2
+"""The fraction of a fruitlet's remaining offset by which it moves within the body."""
 MAX_VOTE = LOST_DIFFERENCE + 2
 """The cap on a template's difference, so that a hidden fruitlet has no say."""
 
@@ -95,6 +103,7 @@ class _Body:
         """How far the body has moved in the full image, apart from its turn."""
         self._velocity_px = np.zeros(2)
         self._lone_frames = 0
+        self._unmatched_frames = np.zeros(len(self._fruitlets), int)
         self._is_found = True
         image = self._reduce(frame)
         self._templates = {
@@ -106,25 +115,28 @@ class _Body:
     def list_rings(self) -> tuple[LiveRing, ...]:
         if not self._is_found:
             return ()
-        places = zip(self._locate_px().tolist(), self._widths_px.tolist(), strict=True)
-        return tuple(
-            LiveRing(fruitlet.number, (x, y), width_px, fruitlet.diameter_mm)
-            for fruitlet, ((x, y), width_px) in zip(self._fruitlets, places, strict=True)
-        )
+        rings = []
+        for index, (x, y) in enumerate(self._locate_px().tolist()):
+            if self._unmatched_frames[index] <= MAX_UNMATCHED_FRAMES:
+                fruitlet = self._fruitlets[index]
+                width_px = float(self._widths_px[index])
+                rings.append(LiveRing(fruitlet.number, (x, y), width_px, fruitlet.diameter_mm))
+        return tuple(rings)
 
     def advance(self, frame: LiveFrame) -> None:
         """Turn the body, find its shift, and update the templates of the fruitlets that agree."""
         if frame.motion is not None:
-            rotation, _ = cv2.Rodrigues(np.radians(frame.motion.turn_deg))
-            middle_mm = self._centers_mm.mean(axis=0)
-            self._centers_mm = (self._centers_mm - middle_mm) @ rotation.T + middle_mm
+            self._turn(np.radians(frame.motion.turn_deg), self._centers_mm.mean(axis=0))
         image = self._reduce(frame)
         expected_px = (self._locate_px() + self._velocity_px) / self._step
         offsets_px = self._match(image, expected_px)
         is_alone = len(offsets_px) < min(len(self._templates), 2)
         self._lone_frames = self._lone_frames + 1 if is_alone else 0
         self._is_found = bool(offsets_px) and self._lone_frames <= MAX_LONE_FRAMES
+        self._unmatched_frames += 1
         if self._is_found:
+            self._unmatched_frames[list(offsets_px)] = 0
+            self._correct_shape(offsets_px)
             self._velocity_px += self._step * np.mean(list(offsets_px.values()), axis=0)
             for index, offset_px in offsets_px.items():
                 width_px = self._widths_px[index] / self._step
@@ -135,6 +147,30 @@ class _Body:
         elif frame.motion is not None:
             self._velocity_px = np.array(frame.motion.pan) * self._camera.calibration.width_px
         self._shift_px += self._velocity_px
+
+    def _turn(self, vector_rad: Floats, pivot_mm: Floats) -> None:
+        rotation, _ = cv2.Rodrigues(vector_rad)
+        self._centers_mm = (self._centers_mm - pivot_mm) @ rotation.T + pivot_mm
+
+    def _correct_shape(self, offsets_px: Mapping[int, Floats]) -> None:
+        """Explain how the matches' offsets differ: by a small turn, and the rest by some sway.
+
+        The turn is a ridge regression, so that two or three matches cannot spin the body.
+        """
+        indices = list(offsets_px)
+        residuals_px = self._step * np.array(list(offsets_px.values()))
+        residuals_px -= residuals_px.mean(axis=0)
+        pivot_mm = self._centers_mm[indices].mean(axis=0)
+        px_per_mm = self._camera.calibration.px_per_mm(float(pivot_mm[2]))
+        levers_px = px_per_mm * (self._centers_mm[indices] - pivot_mm)
+        # These are the shifts in x and y for a turn of one radian about each axis.
+        jacobian = np.vstack([[(0, z, -y), (-z, 0, x)] for x, y, z in levers_px])
+        ridge = (MATCH_SD * np.median(self._widths_px) / math.radians(TURN_SD_DEG)) ** 2
+        normal = jacobian.T @ jacobian + ridge * np.eye(3)
+        turn_rad = np.linalg.solve(normal, jacobian.T @ residuals_px.ravel())
+        self._turn(turn_rad, pivot_mm)
+        residuals_px -= (jacobian @ turn_rad).reshape(-1, 2)
+        self._centers_mm[indices, :2] += SWAY_GAIN * residuals_px / px_per_mm
 
     def _match(self, image: Image, expected_px: Floats) -> dict[int, Floats]:
         """Return the offset from its expected place of each fruitlet that is at the best shift."""

@@ -9,8 +9,9 @@ import numpy as np
 import pytest
 from support.factories.results import CAMERA
 
-from fieldcam.types import Floats
+from fieldcam.types import DetectionRef, Floats, Presence
 from fieldcam.types.aiming import ImageMotion, LiveRing, RingFruitlet, RingSource
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.vision.calibration.rectification import CalibratedCamera, Rectifier
 from fieldcam.vision.calibration.rig import RigLens, StereoRig
 from fieldcam.vision.live_rings import LiveFrame, RingFollower
@@ -75,6 +76,38 @@ def test_rings_go_once_too_little_fruit_agrees(hidden: tuple[int, ...], last_fra
     frames = (draw_frame(index, hidden if index > 2 else ()) for index in range(12))
     shown = [bool(follower.follow(frame, SOURCE, CalibratedCamera(CAMERA))) for frame in frames]
     assert shown == [index <= last_frame for index in range(12)]
+
+
+@pytest.mark.parametrize("measured_deg", [0.5 * TURN_DEG, 2 * TURN_DEG])
+def test_matches_correct_a_turn_that_is_measured_wrongly(measured_deg: float) -> None:
+    follower = RingFollower()
+    for index in range(24):
+        frame = draw_frame(index)._replace(motion=ImageMotion(turn_deg=(0, measured_deg, 0)))
+        rings = follower.follow(frame, SOURCE, CalibratedCamera(CAMERA))
+    misses_px = np.array([ring.center_px for ring in rings]) - locate_px(23)
+    assert np.linalg.norm(misses_px, axis=1).max() < WIDTH_PX / 2
+
+
+def test_fruitlet_that_stays_hidden_loses_its_ring_until_it_is_back() -> None:
+    follower = RingFollower()
+    frames = (draw_frame(index, [1] if 0 < index < 18 else []) for index in range(20))
+    counts = [len(follower.follow(frame, SOURCE, CalibratedCamera(CAMERA))) for frame in frames]
+    assert (counts[5], counts[17], counts[19]) == (4, 3, 4)
+
+
+def test_fruitlet_that_few_views_show_needs_the_last_one_for_a_ring() -> None:
+    rows = tuple(
+        ListedFruitlet(
+            number,
+            Presence.SEEN,
+            refs=tuple(DetectionRef(view, number) for view in views),
+            place_mm=(0.0, 0.0, 400.0),
+        )
+        for number, views in enumerate(("a", "ab", "d", ""))
+    )
+    source = RingSource.from_list(FruitletList(rows, used=tuple("abcd")), {"d": 0.0})
+    assert source is not None
+    assert [fruitlet.number for fruitlet in source.fruitlets] == [1, 2]
 
 
 def test_large_frames_are_kept_for_a_result_that_is_four_seconds_late() -> None:
