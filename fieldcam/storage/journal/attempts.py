@@ -9,7 +9,7 @@ withdrawing one leaves the scan as it was before. Each pass is compared with tho
    Single photos are the exception, because the first is no more reliable than the next. They are
    fused, and the majority decides.
 4. An interrupted pass replaces nothing, and a pass without a usable view changes nothing.
-5. No pass replaces an attempt that a person has confirmed since, even as bare.
+5. No pass replaces an attempt that a person has corrected or confirmed since, even as bare.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -57,7 +57,7 @@ def choose_attempt(
         fitting = select_fitting_views(earlier_views, later_views, is_lenient=_is_single(later))
         outliers = [capture for capture in later_usable if views[capture.id] not in fitting]
         may_replace = is_conclusive and (_is_complete(later) or bool(outliers))
-        if _was_confirmed_since(scan, current, later[0]):
+        if _was_checked_since(scan, current, later[0]):
             may_replace = False
         if may_replace and not is_measured(_restrict(scan, current)):
             current = later
@@ -71,13 +71,19 @@ def choose_attempt(
     return replace(_restrict(scan, current), contradicting_views=contradicting)
 
 
-def _was_confirmed_since(scan: Scan, attempt: Sequence[Capture], later: Capture) -> bool:
-    """Return whether a person confirmed an attempt's list when a later view already existed."""
+def _was_checked_since(scan: Scan, attempt: Sequence[Capture], later: Capture) -> bool:
+    """Return whether a person corrected or confirmed an attempt once a later view existed."""
     view_ids = {capture.id for capture in attempt}
-    return any(
-        later.precedes(statement.entry) and not view_ids.isdisjoint(statement.event.captures)
+    entries = [
+        statement.entry
         for statement in scan.facts.select(events.ListConfirmed)
-    )
+        if not view_ids.isdisjoint(statement.event.captures)
+    ]
+    for capture in attempt:
+        for statement in capture.facts.statements:
+            if isinstance(statement.event, events.Included | events.Struck | events.Outlined):
+                entries.append(statement.entry)
+    return any(later.precedes(entry) for entry in entries)
 
 
 def _restrict(scan: Scan, attempt: Sequence[Capture]) -> Scan:

@@ -177,6 +177,17 @@ def test_view_that_was_set_aside_does_not_replace_a_list_that_is_called_bare(
     assert check.listed.present == 4, "A photo that the person has not seen is a new attempt."
 
 
+def test_view_that_was_set_aside_does_not_replace_a_list_that_is_corrected(
+    made: StoredWalk,
+) -> None:
+    scan(made, 0, ring())
+    check = open_check(scan(made, 0, zigzag(), [10]))
+    used = check.listed.used
+    for row in check.listed.fruitlets:
+        check.remove(row.number)
+    assert (check.listed.present, check.listed.used) == (0, used)
+
+
 def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
     check = open_check(scan(made, 0, [*ring(), STRAGGLER]))
     with patch("fieldcam.tracking.fusion._fuse", side_effect=AssertionError):
