@@ -43,7 +43,8 @@ def run_logged_demo(folder: Path, is_served: bool) -> None:
     def log_view(app: DemoApp) -> None:
         if isinstance(app.screen, WalkScreen) and (view := app.screen.view):
             headline = view.band.headline
-            for kind, value in ("shown", view.live and view.live.key), ("band", headline):
+            live = view.live if app.screen.check_view is None else None  # A check replaces it.
+            for kind, value in ("shown", live and live.key), ("band", headline):
                 if value is not None and latest.get(kind) != value:
                     latest[kind] = value
                     line = json.dumps({"kind": kind, "at_s": monotonic(), "headline": headline})
