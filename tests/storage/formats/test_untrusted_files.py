@@ -18,7 +18,7 @@ TIGHT = FileLimits("note", 10, max_cpu_s=1, max_memory_bytes=100 * MIB)
 @pytest.fixture(autouse=True)
 def readers_of_this_module(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make this module's readers importable in a subprocess."""
-    folders = (HERE.parents[1], HERE.parent, HERE)
+    folders = (HERE.parents[2], HERE.parents[1], HERE)
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(map(str, folders)))
 
 
