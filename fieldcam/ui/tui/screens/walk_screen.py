@@ -8,6 +8,7 @@ from typing import ClassVar, cast
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.timer import Timer
 
 from fieldcam.season.commands import captures, navigation, scan_progress
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
@@ -104,6 +105,8 @@ class WalkScreen(RoutePage, CheckingPage):
         self._frame_due_s = math.inf
         """When the next frame is overdue. Some rigs never send one, so the first has no limit."""
         self._is_picture_lost = False
+        self._watchdog: Timer | None = None
+        """It starts with the first frame, so that an app without a live view can idle."""
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
@@ -126,12 +129,11 @@ class WalkScreen(RoutePage, CheckingPage):
         yield self._viewfinder_line
         yield PlainText(id="message")
 
-    def on_mount(self) -> None:
-        """Watch the live picture here, because any of the walk's threads may hang."""
-        self.set_interval(WATCH_EVERY_S, self._watch_picture)
-
     def _watch_picture(self) -> None:
-        """Remove a frame that has expired, and report it if the camera owes another."""
+        """Remove a frame that has expired, and report it if the camera owes another.
+
+        The screen does this, because any of the walk's threads may hang.
+        """
         now_s = monotonic()
         is_ready = self.state is not None and self.state.camera is CameraState.READY
         if not (is_ready and self._wants_preview and self.is_active):
@@ -189,6 +191,8 @@ class WalkScreen(RoutePage, CheckingPage):
             self._heard = None  # A second loss must be heard too.
         self._frame = frame if self._wants_preview else None
         self._frame_due_s = frame.expires_s
+        if self._watchdog is None:
+            self._watchdog = self.set_interval(WATCH_EVERY_S, self._watch_picture)
         self.redraw(is_frame=True)
 
     def show_notice(self, notice: Notice) -> None:
