@@ -135,9 +135,9 @@ def track_fruitlets(
         ambiguity = ambiguities[scan.day] = extended.add(scan)
         tracks = list(extended.build_tracking().tracks)
         outcome = decide_outcome(scan, extended.reconstruction, tracks, ambiguity, was_bare)
+        was_bare = outcome.leaves_bare(was_bare, scan.has_counted_fruit)
         is_first = not tracker.history
         if outcome is ScanOutcome.UNKNOWN:
-            was_bare = was_bare and not scan.has_counted_fruit
             if is_first and ambiguity is Ambiguity.WHICH_CLUSTER:
                 doubted_first_visits.append(extended)
             continue
@@ -148,7 +148,6 @@ def track_fruitlets(
             ambiguities[settled.day] = None
             outcomes[settled.day] = ScanOutcome.MEASURED
         outcomes[scan.day] = outcome
-        was_bare = outcome is ScanOutcome.BARE
     tracking = tracker.build_tracking()
     unknown = {}
     for day in trackers.keys() - outcomes.keys():

@@ -53,6 +53,15 @@ class ScanOutcome(StrEnum):
     BARE = "bare"
     UNKNOWN = "unknown"
 
+    def leaves_bare(self, was_bare: bool, has_counted_fruit: bool) -> bool:
+        """Return whether a cluster is bare after a scan with this outcome.
+
+        A bare cluster stays so through unknown scans, unless a person counted fruit in one.
+        """
+        if self is ScanOutcome.UNKNOWN:
+            return was_bare and not has_counted_fruit
+        return self is ScanOutcome.BARE
+
 
 class Ambiguity(StrEnum):
     """Why a scan may not be of the tag's cluster. The operator settles it."""

@@ -204,10 +204,9 @@ class StoredSeason(Season):
             return ScanState.WAITING
         is_bare = False
         for other in cluster.scans.values():
-            if other.day <= day and other.day in lists.by_day:
-                is_bare = lists.by_day[other.day].outcome is ScanOutcome.BARE
-            elif other.day <= day and other.has_counted_fruit:
-                is_bare = False
+            if other.day <= day:
+                outcome = lists.all_by_day.get(other.day, FruitletList()).outcome
+                is_bare = outcome.leaves_bare(is_bare, other.has_counted_fruit)
         may_show_fruit = listed.present or listed.ambiguity
         if listed.outcome is ScanOutcome.BARE or (is_bare and not may_show_fruit):
             return ScanState.BARE
