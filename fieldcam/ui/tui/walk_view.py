@@ -5,6 +5,7 @@ from functools import cached_property
 
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
+from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.text.walk import Band, build_band
 from fieldcam.ui.tui.widgets.sketch import (
@@ -36,6 +37,11 @@ class WalkView:
     def cue(self) -> Cue | None:
         """What the live frame shows about the aim."""
         return None if self.frame is None else self.frame.cue
+
+    @property
+    def is_camera_failing(self) -> bool:
+        """Whether the camera is disconnected, or its live frames have stopped."""
+        return self.state.camera is CameraState.LOST or self.is_picture_lost
 
     @cached_property
     def band(self) -> Band:

@@ -106,7 +106,7 @@ class WalkScreen(RoutePage, CheckingPage):
         """When the next frame is overdue. Some rigs never send one, so the first has no limit."""
         self._is_picture_lost = False
         self._watchdog: Timer | None = None
-        """It starts with the first frame, so that an app without a live view can idle."""
+        """It runs only while frames are expected, so that the app can idle."""
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
@@ -129,14 +129,20 @@ class WalkScreen(RoutePage, CheckingPage):
         yield self._viewfinder_line
         yield PlainText(id="message")
 
+    def _start_watchdog(self) -> None:
+        if self._watchdog is None:
+            self._frame_due_s = max(self._frame_due_s, monotonic() + LIVE_S)
+            self._watchdog = self.set_interval(WATCH_EVERY_S, self._watch_picture)
+
     def _watch_picture(self) -> None:
-        """Remove a frame that has expired, and report it if the camera owes another.
+        """Remove a frame that has expired, and report a lost picture if the next one is overdue.
 
         The screen does this, because any of the walk's threads may hang.
         """
         now_s = monotonic()
         is_ready = self.state is not None and self.state.camera is CameraState.READY
-        if not (is_ready and self._wants_preview and self.is_active):
+        is_wanted = self._wants_preview and self.is_active
+        if not (is_ready and is_wanted):
             self._frame_due_s = max(self._frame_due_s, now_s + LIVE_S)
         has_expired = self._frame is not None and now_s > self._frame.expires_s
         if has_expired:
@@ -145,11 +151,16 @@ class WalkScreen(RoutePage, CheckingPage):
         if has_expired or is_lost != self._is_picture_lost:
             self._is_picture_lost = is_lost
             self.redraw()
+        if self._watchdog is not None and self._frame is None and not is_wanted:
+            self._watchdog.stop()
+            self._watchdog = None
 
     def on_screen_resume(self) -> None:
         """Start the live preview, and with it the hands-free walk."""
         switches = cast(BaseApp[None], self.app).switches
         self.walk.set_preview(self._wants_preview, Switch.MANUAL_SHUTTER not in switches)
+        if self._frame_due_s < math.inf:
+            self._start_watchdog()
 
     def on_screen_suspend(self) -> None:
         """Stop the live preview, so that nothing happens behind another screen."""
@@ -169,10 +180,8 @@ class WalkScreen(RoutePage, CheckingPage):
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is None or _get_progress(self.state) != _get_progress(state):
             self._wants_check = None
-        if self.state is not None and _is_lost(self.state) and not _is_lost(state):
-            self._heard = None  # A second loss must be heard too.
         super().show(state)
-        if _is_lost(state):
+        if state.camera is CameraState.LOST:
             self._frame = None  # An old frame must not appear to be live.
         self.redraw()
         loaded = self._loaded_for
@@ -186,13 +195,10 @@ class WalkScreen(RoutePage, CheckingPage):
         if monotonic() > self._expiry_s:
             super().show_notice(Notice(""))
             self._expiry_s = math.inf
-        if self._is_picture_lost:
-            self._is_picture_lost = False
-            self._heard = None  # A second loss must be heard too.
+        self._is_picture_lost = False
         self._frame = frame if self._wants_preview else None
         self._frame_due_s = frame.expires_s
-        if self._watchdog is None:
-            self._watchdog = self.set_interval(WATCH_EVERY_S, self._watch_picture)
+        self._start_watchdog()
         self.redraw(is_frame=True)
 
     def show_notice(self, notice: Notice) -> None:
@@ -261,6 +267,8 @@ class WalkScreen(RoutePage, CheckingPage):
         view = WalkView(
             state, self._frame, self._unsaved, self.is_paused, self.last, self._is_picture_lost
         )
+        if self.view is not None and self.view.is_camera_failing and not view.is_camera_failing:
+            self._heard = None  # A second loss must be heard too.
         self.view = view
         self._update_check(view, is_frame)
         self._report_change()
@@ -367,10 +375,6 @@ class WalkScreen(RoutePage, CheckingPage):
     def _save_tag(self, text: str | None) -> None:
         if text:
             self.walk.do(captures.correct_tag, int(text))
-
-
-def _is_lost(state: WalkState) -> bool:
-    return state.camera is CameraState.LOST
 
 
 def _get_progress(state: WalkState) -> object:
