@@ -254,7 +254,7 @@ def evaluate_passes(
                 print(f"Analyzed cluster {len(paths)} of {clusters}.", file=sys.stderr)
             outcomes = list(pool.map(partial(check_by_all, folder, block, shape), paths))
         print(f"Seed {block_seed}, {preset}, {shape}, {'uncached' if uncached else 'cached'}:")
-        print(*format_report([load_cluster(path, block) for path in paths]), "", sep="\n")
+        print(*format_report([outcome[Operator.WALKS_ON] for outcome in outcomes]), "", sep="\n")
         print(*format_operators(outcomes), "", sep="\n", flush=True)
         pooled += outcomes
     if daylight_seed is not None:
