@@ -193,7 +193,7 @@ def is_media_path(path: Path) -> bool:
 
 
 def identify_place(folder: Path) -> str:
-    """Identify a folder on a drive that numbers its files anew on each mount, or else return "".
+    """Identify a folder on a drive that renumbers its files on each mount, or else return "".
 
     The result stays the same if the drive is mounted elsewhere.
     """
@@ -313,8 +313,8 @@ def _list_control_groups(controller: str) -> list[Path]:
         if not controllers or controller in controllers.split(","):
             own = Path(name.lstrip("/"))
             # Version 1 mounts each group of controllers. Beside those, version 2 is in "unified".
-            mounts = (controller, controllers) if controllers else ("", "unified")
-            for mount in mounts:
+            mounts = {controller, controllers} if controllers else {"", "unified"}
+            for mount in sorted(mounts):
                 folders += [CONTROL_GROUPS / mount / group for group in (own, *own.parents)]
     return folders
 
