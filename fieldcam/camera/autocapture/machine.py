@@ -204,7 +204,7 @@ class CaptureMachine:
     def is_waiting_for_list(self) -> bool:
         """Whether the operator awaits a scan's results, and so has no use for the live picture.
 
-        It is over once the camera moves at that cluster, or sees a tag after it has left.
+        The wait ends when the camera moves at that cluster, or has left it and sees any tag.
         """
         if self._pass is not None or self._tag_id not in self._analyzing:
             return False
