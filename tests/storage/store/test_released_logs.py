@@ -13,12 +13,7 @@ from fieldcam.storage.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[2] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = {
-    events.Included,
-    events.Kept,
-    events.ListConfirmed,
-    events.ListReopened,
-}
+UNRELEASED: set[type[events.Event]] = set()
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -63,6 +58,19 @@ def test_log_of_0_8_0_keeps_its_complete_and_its_withdrawn_pass() -> None:
     recorded = capture.facts.last(events.PassRecorded)
     assert recorded is not None and recorded.is_complete
     assert [capture.tag_id for capture in season.withdrawn.values()] == [23]
+
+
+def test_log_of_0_9_0_keeps_its_checked_list() -> None:
+    entries = read_log(LOGS[0].with_name("0.9.0.jsonl"))
+    block = next(entry.id for entry in entries if isinstance(entry.events[0], events.BlockCreated))
+    scan = fold(entries, block).get_scan(12, date(2026, 5, 21))
+    (capture,) = scan.captures
+    assert capture.is_kept
+    assert [event.at_px for event in capture.facts.all(events.Included)] == [(130, 100)]
+    assert scan.confirmation is not None
+    confirmed = scan.facts.last(events.ListConfirmed)
+    assert confirmed is not None and confirmed.captures == (capture.id,)
+    assert confirmed.fruitlets == (events.ConfirmedFruitlet(1, ((capture.id, (130, 100)),)),)
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
