@@ -123,8 +123,8 @@ class Segmenter:
         region = region or Region.whole(width, height)
         inputs = self.make_inputs(image[region.slices], px_per_mm)
         raw = self._run(inputs, region)
-        # Frozen DINOv2 features of a perfectly even area are noise, which can look like fruit.
-        raw = replace(raw, scores=raw.scores * [_has_detail(image, box) for box in raw.boxes_px])
+        # Frozen DINOv2 features of perfectly even areas are noise, which can look like fruit.
+        raw = replace(raw, scores=raw.scores * [_has_shading(image, box) for box in raw.boxes_px])
         found = decode_instances(
             raw, region, self._score_threshold, self._max_faint_width_sd, px_per_mm
         )
@@ -217,10 +217,13 @@ def _describe(instance: Instance, inputs: Arrays, region: Region) -> Instance:
     return replace(instance, appearance=mean.astype("<f2").tobytes())
 
 
-def _has_detail(image: ImageU8, box_px: Floats) -> bool:
+def _has_shading(image: ImageU8, box_px: Floats) -> bool:
+    """Return whether a box has any level between its darkest and its brightest, as photos do."""
     x0, y0, x1, y1 = (max(round(edge_px), 0) for edge_px in box_px)
     patch = image[y0 : y1 + 1, x0 : x1 + 1]
-    return bool((patch != patch[:1, :1]).any())
+    darkest = patch.min(axis=(0, 1), initial=255)
+    brightest = patch.max(axis=(0, 1), initial=0)
+    return bool(((patch > darkest) & (patch < brightest)).any())
 
 
 def _has_fruit_outline(candidate: Instance, max_width_sd: float, px_per_mm: float) -> bool:
