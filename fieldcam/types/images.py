@@ -65,10 +65,6 @@ BAYER_CELLS: Mapping[PixelFormat, tuple[Cell, Cell, Cell, Cell]] = {
     PixelFormat.BAYER_BG8: ((1, 1), (0, 1), (1, 0), (0, 0)),
 }
 """The positions of red, the two greens and blue in each cell."""
-CLIPPED = 250
-"""The level at which a channel may be saturated."""
-MIN_PIXELS = 20
-"""The minimum number of pixels for a meaningful color ratio."""
 REPLAY_SERIALS = ("replay-left", "replay-right")
 """Versions before 0.5.0 stored these for a replayed folder, whose cameras are unknown."""
 

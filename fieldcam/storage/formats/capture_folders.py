@@ -86,8 +86,6 @@ class FolderProblem:
 
     path: Path
     text: str
-    unpaired: bool = False
-    """Whether it is an image without its stereo partner."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +152,7 @@ def pair_images(
         if len(sides) == 1:
             (path,) = sides.values()
             text = f"{path.name} has no matching image from the other camera."
-            problems.append(FolderProblem(path, text, unpaired=True))
+            problems.append(FolderProblem(path, text))
     both = ((shared, sides) for shared, sides in by_key.items() if len(sides) == 2)
     return [(shared, sides["left"], sides["right"]) for shared, sides in both], problems
 

@@ -63,11 +63,6 @@ class PluggedBus:
         """The environment variables for processes that should see the bus."""
         return {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
 
-    def wait_for_clients(self) -> None:
-        """Wait until all files that clients opened are closed."""
-        for file in self._files:
-            file.join()
-
     def close(self) -> None:
         """Stop the server; call this after all clients have exited."""
         self._closing.set()

@@ -6,7 +6,7 @@ from dataclasses import replace
 import numpy as np
 
 from fieldcam.types import Floats, ImageU8, Preview, TagPose
-from fieldcam.types.aiming import Cue, Guide, PreviewResult
+from fieldcam.types.aiming import PreviewResult
 from support.factories.results import CAMERA, TAG
 
 RANGE = CAMERA.working_range
@@ -37,10 +37,6 @@ def tag(
     """Return a tag that is seen from the right and above, `aside_mm` right of the center line."""
     rotation = tuple(map(tuple, turn_scene(yaw_deg, rise_deg).tolist()))
     return replace(TAG, id=tag_id, translation_mm=(aside_mm, BELOW_MM, range_mm), rotation=rotation)
-
-
-def good_cue(due: int, range_mm: float = IN_RANGE_MM) -> Cue:
-    return Cue(seen(tag(due, range_mm)), Guide.HOLD)
 
 
 def make_preview(left: ImageU8 | None = None, step: int = 3) -> Preview:
