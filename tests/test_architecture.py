@@ -112,9 +112,10 @@ def test_layer_diagram_matches_import_contracts() -> None:
 
 
 def test_each_package_names_a_module_to_read_first() -> None:
-    for init in PACKAGE.glob("*/__init__.py"):
-        named = re.findall(r"`([\w/]+\.py)`", ast.get_docstring(ast.parse(init.read_text())) or "")
-        assert any((init.parent / name).is_file() for name in named), init
+    for init in PACKAGE.glob("*/**/__init__.py"):
+        docstring = ast.get_docstring(ast.parse(init.read_text())) or ""
+        named = re.findall(r"`([\w/]+)(?:\.py)?`", docstring)
+        assert any((init.parent / f"{name}.py").is_file() for name in named), init
 
 
 def test_files_named_in_the_diagram_exist() -> None:

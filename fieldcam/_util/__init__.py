@@ -1,4 +1,5 @@
 """Helpers that know nothing about fruit: files, text, subprocesses and the operating system.
 
-Each module stands alone. `system.py` has all differences between Linux, macOS and Windows.
+Read `atomic.py` first, which writes files durably. `system.py` hides how Linux, macOS and Windows
+differ in files, locks and clocks.
 """

@@ -3,6 +3,8 @@
 A command takes the `OpenVisit` and its own arguments, and returns a status message or a
 `CommandOutcome`. A screen runs it with `walk.do(command, *arguments)`, in one transaction. If it
 raises CommandRefusedError or ConfirmationRequiredError, nothing is written.
+
+Read `visit.py` first, and then `checks.py`.
 """
 
 from dataclasses import dataclass

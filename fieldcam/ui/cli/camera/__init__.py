@@ -1,1 +1,4 @@
-"""The `fieldcam camera` commands."""
+"""The `fieldcam camera` commands.
+
+Read `commands.py` first, which has the group.
+"""

@@ -1,1 +1,4 @@
-"""Dialogs that appear over a screen or before the app starts."""
+"""Dialogs that appear over a screen or before the app starts.
+
+Read `basic.py` first, which has the general-purpose ones.
+"""

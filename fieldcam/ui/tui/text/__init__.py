@@ -1,1 +1,4 @@
-"""Text formatting for the screens, independent of widgets."""
+"""Text formatting for the screens, independent of widgets.
+
+Read `walk.py` first, which words the band.
+"""
