@@ -1,7 +1,7 @@
 """Instance segmentation with Mask R-CNN (paper Section III-D).
 
-The graph outputs each mask as logits on a small grid spread evenly over `mask_box`. The logits are
-resampled only onto the mask's own window, never onto a full-size image.
+The graph outputs each mask as logits on a small grid spread evenly over its row of `mask_boxes`.
+The logits are resampled only onto the mask's own window, never onto a full-size image.
 
 The mask branch copes with unfamiliar fruit better than the detector does, which is used in two
 ways. A faint detection, whose score is below the threshold, is sized if its outline is certain, so

@@ -49,7 +49,7 @@ _REMAPPED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingPr
 MAX_PROBLEMS = 5
 """The limit on reported problems, since an unrelated file has one on every line."""
 SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
-"""Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
+"""Holds additional shutter keys, separated by commas, as the menu's remote setup names them."""
 MENU_BINDING = Binding("slash", "app.command_palette", "Menu", tooltip="Menu: all other commands")
 _NO_KEY = "menu_"
 """The prefix of a placeholder key, for a command that `keys.toml` has not given a real one."""

@@ -1,7 +1,8 @@
 """The folder of stereo pairs that an import names.
 
-`io.capture_folders` reads the layouts whose file names give the tag and the day. Published data
-sets often have only a left and a right folder, so their tags are read from the images.
+`storage.formats.capture_folders` reads the layouts whose file names give the tag and the day.
+Published data sets often have only a left and a right folder, so their tags are read from the
+images.
 """
 
 from collections import Counter
