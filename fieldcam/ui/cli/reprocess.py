@@ -362,7 +362,7 @@ def _format_unmatched(activation: Activation | CalibrationChange) -> Iterator[st
     """Yield the photos whose corrections find no fruit in the active result."""
     if activation.unmatched:
         yield (
-            "In these photos, a fruitlet that was struck out or matched by hand is missing from the"
+            "In these photos, a fruitlet that was removed or matched by hand is missing from the"
             " active result:"
         )
         yield from (f"  {capture.name}" for capture in activation.unmatched)
