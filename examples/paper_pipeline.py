@@ -58,4 +58,5 @@ for tag_id, views_by_day in views.items():
 
 forecast = compute_forecast(build_block_record("Example", lists))  # III-G: Fruitlet Growth Model
 print(f"Predicted fruit set: {forecast.set_pct:.0f}%, from {len(lists)} clusters.")
-print("Too few clusters make the reference rate too low, and the set too high. Measure about 70.")
+if len(lists) < 70:
+    print("Too few clusters make the reference rate too low, and the set too high. Measure 70.")

@@ -105,7 +105,7 @@ def test_paper_example_has_the_sizes_of_the_paper_method_and_a_forecast() -> Non
     assert sizes_mm and [fruit.diameter_mm for fruit in first.result.target] == sizes_mm
     # The fastest of the demo's fruitlets grow by about 0.7 mm/day.
     assert 0.3 < names["forecast"].reference.rate_mm_per_day < 0.8
-    assert names["forecast"].clusters == 2
+    assert (names["forecast"].clusters, round(names["forecast"].set_pct)) == (2, 100)
 
 
 @pytest.mark.integration
