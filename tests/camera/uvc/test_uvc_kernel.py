@@ -52,7 +52,7 @@ def test_driver_on_the_real_kernel(tmp_path: Path) -> None:
     for n, module in enumerate(resolve_modules(folder, MODULES)):
         shutil.copy(module, tmp_path / "modules" / f"{n:02d}-{module.name}")
     shutil.copy(str(tools[1]), tmp_path / "busybox")
-    tests = Path(__file__).resolve().parents[1]
+    tests = Path(__file__).resolve().parents[2]
     init = INIT.format(path=f"{tests}:{tests.parent}", python=sys.executable, script=__file__)
     (tmp_path / "init").write_text(init)
     (tmp_path / "init").chmod(0o755)

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.integration
 if TYPE_CHECKING:
     from support.emulated_camera.plugged_bus import PluggedBus
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 PATIENCE_S = 30
 SCRIPT = f"""
 import sys, time

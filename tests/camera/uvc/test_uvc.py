@@ -49,7 +49,7 @@ from fieldcam.vision.calibration.rectification import demosaic_pair
 pytestmark = pytest.mark.integration
 
 JPEG, YUYV = (Format(b"MJPG", 640, 240, 60),), (Format(b"YUYV", 640, 240, 60),)
-ZED_FILE = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"
+ZED_FILE = Path(__file__).parents[2] / "samples" / "calibration" / "zed.conf"
 BOTH_FORMATS = pytest.mark.parametrize("formats", [JPEG, YUYV], ids=["jpeg", "yuyv"])
 
 
@@ -66,7 +66,7 @@ def app(bus: VideoBus, monkeypatch: pytest.MonkeyPatch) -> Iterator[FunctionProc
     with monkeypatch.context() as patch:
         for name in ("LD_PRELOAD", "UMOCKDEV_DIR"):
             patch.setenv(name, bus.environment[name])
-        patch.setenv("PYTHONPATH", str(Path(__file__).parents[1]), prepend=":")
+        patch.setenv("PYTHONPATH", str(Path(__file__).parents[2]), prepend=":")
         process = FunctionProcess()
     with process:
         yield process

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from fieldcam.camera.rig.settings import RigSettings, StereoLayout, load_settings, parse_settings
 from fieldcam.errors import CameraSettingsError
 
-PAGE = Path(__file__).parents[2] / "docs/how-to/connect-a-camera.md"
+PAGE = Path(__file__).parents[3] / "docs/how-to/connect-a-camera.md"
 WHOLE = """
 left = "A"
 right = "B"

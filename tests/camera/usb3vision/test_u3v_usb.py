@@ -50,7 +50,7 @@ from fieldcam.errors import (
     UsbMemoryError,
 )
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 INFO = bytes((20, 0x24, 1, *[0] * 8, 4, 1, 2, 0, 0, 0, 3, 5, 8))
 STRINGS = {1: "Orchard Optics", 2: "Twin", 3: "A-17", 4: "GUID-17", 5: "left cam", 6: "iProduct"}
 

@@ -19,7 +19,7 @@ from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.errors import ExitCode, FeatureAccessError, FeatureFileError, FieldcamError
 from fieldcam.ui.cli import main
 
-FOREIGN = Path(__file__).parents[1] / "samples"
+FOREIGN = Path(__file__).parents[2] / "samples"
 CAMERA_XML = FOREIGN / "camera_xml"
 SMALL = feature_file(
     '<Category Name="Root"><pFeature>Device</pFeature><pFeature>Width</pFeature></Category>',
