@@ -81,7 +81,9 @@ def _was_checked_since(scan: Scan, attempt: Sequence[Capture], later: Capture) -
     ]
     for capture in attempt:
         for statement in capture.facts.statements:
-            if isinstance(statement.event, events.Included | events.Struck | events.Outlined):
+            event = statement.event
+            is_matched_by_hand = isinstance(event, events.Numbered) and event.is_confirmed
+            if is_matched_by_hand or isinstance(event, events.ViewCorrection):
                 entries.append(statement.entry)
     return any(later.precedes(entry) for entry in entries)
 

@@ -955,6 +955,10 @@ class Struck(DetectionEvent, frozen=True):
         return f"fruitlet {self.number} removed"
 
 
+ViewCorrection = Outlined | Included | Struck | TargetChosen
+"""The statements that change which fruit a view is taken to show."""
+
+
 class Numbered(DetectionEvent, frozen=True):
     """A detection was assigned a fruitlet number, which links it to those of other views.
 

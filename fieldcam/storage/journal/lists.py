@@ -14,7 +14,7 @@ from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.attempts import choose_attempt
 from fieldcam.storage.journal.entries import Entry, Statement
-from fieldcam.storage.journal.events import PixelRef
+from fieldcam.storage.journal.events import PixelRef, ViewCorrection
 from fieldcam.storage.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import (
     FIRST_OUTLINE_ID,
@@ -32,8 +32,6 @@ from fieldcam.types import Detection, DetectionRef, EntryId, Flag
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.types.results import find_detection
 from fieldcam.types.warps import PixelWarp
-
-ViewCorrection = events.Outlined | events.Included | events.Struck | events.TargetChosen
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,7 +23,6 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Statement
 from fieldcam.storage.journal.lists import (
     ClusterLists,
-    ViewCorrection,
     align_corrections,
     apply_corrections,
     build_inputs,
@@ -316,7 +315,7 @@ def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
     return tuple(
         statement
         for statement in capture.facts.statements
-        if isinstance(statement.event, ViewCorrection | events.Remeasured)
+        if isinstance(statement.event, events.ViewCorrection | events.Remeasured)
     )
 
 

@@ -188,6 +188,18 @@ def test_view_that_was_set_aside_does_not_replace_a_list_that_is_corrected(
     assert (check.listed.present, check.listed.used) == (0, used)
 
 
+def test_view_that_was_set_aside_does_not_replace_a_list_that_is_unmatched(
+    made: StoredWalk,
+) -> None:
+    scan(made, 0, ring())
+    scan(made, 4, later(ring()))
+    visit = scan(made, 4, zigzag(), [10])
+    listed = visit.now.load_list(TAG)
+    for row in listed.fruitlets:
+        apply(visit, on(row.number, match, 0, tag_id=TAG))
+        assert visit.now.load_list(TAG).used == listed.used
+
+
 def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
     check = open_check(scan(made, 0, [*ring(), STRAGGLER]))
     with patch("fieldcam.tracking.fusion._fuse", side_effect=AssertionError):
