@@ -7,28 +7,30 @@ from pathlib import Path
 import pytest
 
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.fold import fold
+from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.journal import iter_log
 from fieldcam.types import Presence
 
-LOGS = sorted((Path(__file__).parents[2] / "samples/logs").glob("*.jsonl"))
+FOLDER = Path(__file__).parents[2] / "samples/logs"
+LOGS = sorted(FOLDER.glob("*.jsonl"))
 UNRELEASED: set[type[events.Event]] = set()
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
-def read_log(path: Path) -> list[Entry]:
+def read_seasons(path: Path) -> list[Season]:
+    """Return the season of each block in a log, which must be intact and fully understood."""
     lines = list(iter_log(path))
     assert None not in lines
-    return [each.verify() for each in lines if each is not None]
+    entries = [line.verify() for line in lines if line is not None]
+    assert not any(entry.unknown for entry in entries)
+    blocks = [entry.id for entry in entries if isinstance(entry.events[0], events.BlockCreated)]
+    return [fold(entries, block) for block in blocks]
 
 
 @pytest.mark.parametrize("path", LOGS, ids=lambda path: path.stem)
 def test_log_still_gives_its_season(path: Path) -> None:
-    entries = read_log(path)
-    assert not any(each.unknown for each in entries)
-    block = next(each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
-    season = fold(entries, block)
+    season = read_seasons(path)[0]
     assert (season.block.name, season.block.variety) == ("North", "Fuji")
     assert list(season.visits) == [date(2026, 5, 21), date(2026, 5, 26)]
     assert list(season.route) == [21, 11, 12, 22] and len(season.captures) == 5
@@ -38,9 +40,7 @@ def test_log_still_gives_its_season(path: Path) -> None:
 
 
 def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
-    entries = read_log(LOGS[0].with_name("0.7.0.jsonl"))
-    blocks = (each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
-    north, south = (fold(entries, block) for block in blocks)
+    north, south = read_seasons(FOLDER / "0.7.0.jsonl")
     count = north.get_scan(11, date(2026, 5, 21)).count
     assert count is not None and count.fruitlets == 5
     assert [capture.tag_id for capture in north.withdrawn.values()] == [23]
@@ -51,9 +51,7 @@ def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
 
 
 def test_log_of_0_8_0_keeps_its_complete_and_its_withdrawn_pass() -> None:
-    entries = read_log(LOGS[0].with_name("0.8.0.jsonl"))
-    block = next(entry.id for entry in entries if isinstance(entry.events[0], events.BlockCreated))
-    season = fold(entries, block)
+    season = read_seasons(FOLDER / "0.8.0.jsonl")[0]
     (capture,) = season.get_scan(11, date(2026, 5, 21)).captures
     recorded = capture.facts.last(events.PassRecorded)
     assert recorded is not None and recorded.is_complete
@@ -61,9 +59,8 @@ def test_log_of_0_8_0_keeps_its_complete_and_its_withdrawn_pass() -> None:
 
 
 def test_log_of_0_9_0_keeps_its_checked_list() -> None:
-    entries = read_log(LOGS[0].with_name("0.9.0.jsonl"))
-    block = next(entry.id for entry in entries if isinstance(entry.events[0], events.BlockCreated))
-    scan = fold(entries, block).get_scan(12, date(2026, 5, 21))
+    season = read_seasons(FOLDER / "0.9.0.jsonl")[0]
+    scan = season.get_scan(12, date(2026, 5, 21))
     (capture,) = scan.captures
     assert capture.is_kept
     assert [event.at_px for event in capture.facts.all(events.Included)] == [(130, 100)]
