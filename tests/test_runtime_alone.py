@@ -7,12 +7,10 @@ import venv
 from pathlib import Path
 
 import cv2
-import numpy as np
 import pytest
-from support.synthetic_tags import tag_cells
+from support.synthetic_tags import draw_card
 
 ROOT = Path(__file__).resolve().parents[1]
-CELL_PX = 20
 
 pytestmark = pytest.mark.runtime
 
@@ -36,10 +34,8 @@ def run(fieldcam: Path, *arguments: str, data: Path) -> subprocess.CompletedProc
 
 
 def test_tag_is_detected_and_networks_run(fieldcam: Path, tmp_path: Path) -> None:
-    cell = np.ones((CELL_PX, CELL_PX), np.uint8)
-    card = np.pad(np.kron(tag_cells(17), cell), 200, constant_values=255)
     image = tmp_path / "card.png"
-    cv2.imwrite(str(image), card)
+    cv2.imwrite(str(image), draw_card(17))
     (tag,) = json.loads(run(fieldcam, "tags", str(image), "--json", data=tmp_path).stdout)["tags"]
     assert tag["id"] == 17
     found = run(fieldcam, "segment", str(image), "--json", data=tmp_path)

@@ -24,6 +24,12 @@ def tag_cells(tag_id: int) -> ImageU8:
     return np.pad(np.asarray(cells, np.uint8), WHITE_CELLS, constant_values=255)
 
 
+def draw_card(tag_id: int) -> ImageU8:
+    """Draw a sharp tag with 20 pixels per cell on plain white, as a program would."""
+    cells = np.kron(tag_cells(tag_id), np.ones((20, 20), np.uint8))
+    return np.pad(cells, 200, constant_values=255).astype(np.uint8)
+
+
 def draw_tag(
     corners_px: Array,
     size_px: tuple[int, int],

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 import pytest
-from support.synthetic_tags import tag_cells
+from support.synthetic_tags import draw_card
 
 from fieldcam.errors import ModelError
 from fieldcam.types import Region
@@ -158,9 +158,7 @@ def test_bundled_network_finds_nothing_in_an_even_image(level: int) -> None:
 @pytest.mark.integration
 @pytest.mark.parametrize("tag_id", [11, 17, 18])
 def test_bundled_network_finds_nothing_in_a_drawn_tag(tag_id: int) -> None:
-    cells = np.kron(tag_cells(tag_id), np.ones((20, 20), np.uint8))
-    image = np.pad(cells, 200, constant_values=255)
-    found = Segmenter.from_model(find_models().segmentation).segment(image)
+    found = Segmenter.from_model(find_models().segmentation).segment(draw_card(tag_id))
     assert not found.instances and not found.faint_px
 
 
