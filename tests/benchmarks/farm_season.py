@@ -33,7 +33,8 @@ FIRST_SCREEN = Figure("first screen of a farm's season", goal=1.0)
 NEXT_CLUSTER = Figure("key press to the next cluster", "ms")
 FORECAST = Figure("forecast of a block", goal=1.0)
 STEPS = 15
-RIGHT = "\x1b[C"
+NEXT_KEY, NEXT_KEY_CODE = "f5", "\x1b[15~"
+"""A key that neither version uses, and what a terminal sends for it."""
 
 View = tuple[events.Captured, events.Analyzed, list[tuple[events.Pixel, int]]]
 
@@ -93,7 +94,7 @@ def measure(checkout: Checkout, data: Path) -> Run:
     os.environ["FIELDCAM_IMAGES"] = "blocks"  # This terminal would not answer the app's query.
     config = data.with_name("config")
     os.environ["XDG_CONFIG_HOME"] = str(config)
-    write_durably(config / "fieldcam/keys.toml", b'next_tag = "right"')
+    write_durably(config / "fieldcam/keys.toml", f'next_tag = "{NEXT_KEY}"'.encode())
     steps_s = []
     started_s = perf_counter()
     with checkout.start_in_terminal("-m", "fieldcam", "--data", data) as terminal:
@@ -102,7 +103,7 @@ def measure(checkout: Checkout, data: Path) -> Run:
         for tag_id in TAGS[1 : 1 + STEPS]:
             terminal.forget()
             started_s = perf_counter()
-            terminal.press(RIGHT)
+            terminal.press(NEXT_KEY_CODE)
             steps_s.append(time_until(terminal, f"Tag {tag_id}", started_s))
             terminal.read_for(0.3)
     # One second of work varies by half on a shared computer, and its best time hardly does.
