@@ -22,9 +22,9 @@ from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
 from fieldcam.season.commands.scan_progress import to_pixel
-from fieldcam.storage.journal import events
+from fieldcam.storage.journal import events, legacy
 from fieldcam.storage.store.store import Store, now
-from fieldcam.types import EntryId
+from fieldcam.types import Action, EntryId
 from fieldcam.workflows.walk.setup import to_visit_date
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
@@ -54,13 +54,13 @@ def make_views(store: Store) -> dict[int, list[View]]:
 
 
 def add_scan(store: Store, visit: EntryId, tag_id: int, views: list[View]) -> None:
-    """Store the entries that a walk leaves for one cluster."""
+    """Store the entries that a walk of 0.8.0 left for one cluster, which both versions read."""
     store.append(events.Moved(visit, tag_id))
     decisions, numbers = [], list[events.Event]()
     for taken, analyzed, places in views:
         key = store.append(replace_event(taken, visit=visit, tag_expected=tag_id))
         store.append(replace_event(analyzed, capture=key, tag_read=tag_id))
-        decisions.append(events.Kept(key))
+        decisions.append(legacy.Decided(key, Action.ACCEPT))
         numbers += (events.Numbered(key, at_px, tag_id, number) for at_px, number in places)
     store.append(*decisions, *numbers)
 
