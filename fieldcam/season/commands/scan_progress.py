@@ -145,9 +145,12 @@ def store_shown_numbers(visit: OpenVisit, tag_id: int, day: date) -> None:
     season = visit.now.season
     if season.get_scan(tag_id, day).is_analyzing:
         return
-    if season.load_list(tag_id, day).outcome is not ScanOutcome.MEASURED:
+    listed = season.load_list(tag_id, day)
+    if listed.outcome is not ScanOutcome.MEASURED:
         return
     numbered = {stored.capture for stored in season.get_cluster(tag_id).numbers}
+    if all(ref.view in numbered for ref in listed.numbers):
+        return  # Finding that nothing is new would load the views of every visit.
     shown = store_numbers(season, tag_id, day)
     if new := [number for number in shown if number.capture not in numbered]:
         visit.store.append(*new, why=NUMBERS_SHOWN)

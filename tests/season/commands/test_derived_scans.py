@@ -27,6 +27,7 @@ from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numb
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.captures import get_exposure, save_images
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.workflows.evaluation.comparison import compare_block
 from fieldcam.workflows.evaluation.documents import comparison_document
@@ -128,6 +129,16 @@ def test_walking_on_a_restart_and_an_unrelated_sync_change_nothing(history: list
             other_walk.accept(other_walk.visit(DAY), 12)
             send_all(other, walk.store)
         forget_caches()
+        assert read(walk) == before
+
+
+def test_leaving_a_numbered_scan_does_not_load_its_views(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Loading them fuses each scan of several passes again, which delays the move by a second."""
+    with revisit([Attempt("all")]) as walk:
+        walk_on(walk)
+        before = read(walk)
+        monkeypatch.delattr(StoredSeason, "load_scans")
+        walk_on(walk)
         assert read(walk) == before
 
 
