@@ -15,8 +15,6 @@ MAX_DIFFERENCE = 30
 """The cap on a pixel's difference, out of 255, so that a bright background cannot drag a patch."""
 LOST_DIFFERENCE = 0.6 * MAX_DIFFERENCE
 """A patch is lost if its pixels differ by more on average."""
-CACHE_BYTES = 100_000
-"""The size of the patches compared in one step, chosen to fit the processor's cache."""
 
 
 def cut_template(frame: Image, center_px: Floats, width_px: float) -> Image:
@@ -32,19 +30,20 @@ def compare_template(frame: Image, template: Image, center_px: Floats, reach_px:
     """
     side = len(template)
     window = cv2.getRectSubPix(frame, (side + 2 * reach_px,) * 2, center_px.tolist())
-    windows = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
+    # For each horizontal offset, copy the strip of the window that is as wide as the template. A
+    # patch is then one stretch of its strip, so that the vertical offsets need no further copy.
+    row_bytes = 3 * side
+    strips = sliding_window_view(window.reshape(len(window), -1), row_bytes, axis=1)[:, ::3]
+    strips = strips.transpose(1, 0, 2).reshape(2 * reach_px + 1, -1)
     is_in_patch = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
-    # A few rows of offsets at a time fit the processor's cache. Skipping any offset loses links.
-    rows = min(max(CACHE_BYTES // windows[0].size, 1), len(windows))
-    templates = np.tile(template.ravel(), (rows * windows.shape[1], 1))
-    caps = np.tile(MAX_DIFFERENCE * is_in_patch, (len(templates), 1))
+    templates = np.tile(template.ravel(), (len(strips), 1))
+    caps = np.tile(MAX_DIFFERENCE * is_in_patch, (len(strips), 1))
     sums = []
-    for first in range(0, len(windows), rows):
-        patches = windows[first : first + rows].reshape(-1, template.size)
-        differences = cv2.absdiff(patches, templates[: len(patches)])
-        capped = cv2.min(differences, caps[: len(patches)])
-        sums.append(cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S))
-    return np.asarray(np.vstack(sums) / np.count_nonzero(is_in_patch)).reshape(windows.shape[:2])
+    for top in range(len(strips)):  # Skipping any offset loses links.
+        patches = strips[:, top * row_bytes : (top + side) * row_bytes]
+        capped = cv2.min(cv2.absdiff(patches, templates), caps)
+        sums.append(cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S).ravel())
+    return np.array(sums) / np.count_nonzero(is_in_patch)
 
 
 def find_match(differences: Floats) -> Floats | None:
