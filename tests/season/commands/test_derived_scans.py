@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from datetime import date
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import example, given, settings
@@ -26,6 +27,7 @@ from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
+from fieldcam.storage.journal.fold import fold
 from fieldcam.storage.store.captures import get_exposure, save_images
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict
@@ -140,6 +142,18 @@ def test_leaving_a_numbered_scan_does_not_load_its_views(monkeypatch: pytest.Mon
         monkeypatch.delattr(StoredSeason, "load_scans")
         walk_on(walk)
         assert read(walk) == before
+
+
+def test_move_folds_the_season_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    with revisit([Attempt("all")]) as walk:
+        walk_on(walk)
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        assert visit.now.tag_id == 12
+        counted_fold = Mock(wraps=fold)
+        monkeypatch.setattr("fieldcam.storage.store.store.fold", counted_fold)
+        walk.store.transact(go_to, visit, TAG_ID)
+        assert visit.now.tag_id == TAG_ID
+        assert counted_fold.call_count == 1
 
 
 def test_walking_on_does_not_renumber_an_earlier_unknown_scan(tmp_path: Path) -> None:
