@@ -55,7 +55,11 @@ CACHED_CLUSTERS = 1000
 CACHED_KEYS = 256
 """The route needs the key of each of its clusters after every event."""
 
-_cached_lists: dict[str, ClusterLists] = {}
+_cached_lists: dict[tuple[EntryId, int], dict[str, ClusterLists]] = {}
+"""By block and tag, a cluster's last two versions by their keys.
+
+Each view of a walk makes a new version, and a screen may still ask for the one before.
+"""
 _LISTS_DECODER = msgspec.json.Decoder(ClusterLists)
 
 
@@ -162,11 +166,10 @@ class StoredSeason(Season):
 
     def load_lists(self, tag_id: int) -> ClusterLists:
         """Return the lists of a cluster's scans, from a cache if possible."""
-        key = self.compute_key(tag_id)
-        lists = _cached_lists.get(key) or self._read_stored([tag_id]).get(tag_id)
+        lists = self._get_cached(tag_id) or self._read_stored([tag_id]).get(tag_id)
         if lists is None:
             lists = self.track(tag_id)
-            _cache_lists(key, lists)
+            self._cache(tag_id, lists)
         return lists
 
     def track(
@@ -216,7 +219,7 @@ class StoredSeason(Season):
         to_count = self.choose_clusters_to_count(day)
         # Opening the database once for each cluster would take most of a second.
         begun = (tag_id for tag_id in self.route if day in self.get_cluster(tag_id).scans)
-        uncached = [tag_id for tag_id in begun if self.compute_key(tag_id) not in _cached_lists]
+        uncached = [tag_id for tag_id in begun if self._get_cached(tag_id) is None]
         if uncached:
             self._read_stored(uncached)
         stops = []
@@ -253,16 +256,22 @@ class StoredSeason(Season):
                 key = self.compute_key(row["tag"])
                 if row["checksum"] == compute_checksum(key, row["lists"] or b""):
                     lists = _LISTS_DECODER.decode(row["lists"])
-                    _cache_lists(key, lists)
+                    self._cache(row["tag"], lists)
                     stored[row["tag"]] = lists
         return stored
 
+    def _get_cached(self, tag_id: int) -> ClusterLists | None:
+        return _cached_lists.get((self.block.id, tag_id), {}).get(self.compute_key(tag_id))
 
-def _cache_lists(key: str, lists: ClusterLists) -> None:
-    if len(_cached_lists) >= CACHED_CLUSTERS:
-        _cached_lists.clear()  # This is safe in any thread.
-    if not lists.unreadable:
-        _cached_lists[key] = lists
+    def _cache(self, tag_id: int, lists: ClusterLists) -> None:
+        """Keep a cluster's lists, unless a result was unreadable. Any thread may call this."""
+        if lists.unreadable:
+            return
+        if len(_cached_lists) >= CACHED_CLUSTERS:
+            _cached_lists.clear()
+        cluster = self.block.id, tag_id
+        latest = list(_cached_lists.get(cluster, {}).items())[-1:]
+        _cached_lists[cluster] = dict([*latest, (self.compute_key(tag_id), lists)])
 
 
 def _may_be_bare(cluster: Cluster) -> bool:

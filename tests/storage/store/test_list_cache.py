@@ -22,6 +22,17 @@ def test_scan_is_listed_again_for_a_result_but_not_for_a_saved_view(tmp_path: Pa
         assert walk.season.load_lists(11) is not lists
 
 
+def test_only_the_last_two_lists_of_a_scan_stay_in_memory(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        walk = StoredWalk(store)
+        versions = []
+        for view in 1, 2, 3:
+            walk.read(walk.take(walk.visit(), 11, view).key, 11)
+            versions.append((walk.season, walk.season.load_lists(11)))
+        is_cached = [season.load_lists(11) is lists for season, lists in reversed(versions)]
+    assert is_cached == [True, True, False]
+
+
 def test_route_opens_the_database_once(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         walk = StoredWalk(store)
