@@ -35,7 +35,7 @@ from fieldcam.season.commands.fruitlets import Pick
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Answer
+from fieldcam.types import Answer, SizeSource
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
@@ -311,8 +311,13 @@ class Crew:
             check.press(Control.CONFIRM)
             return
         check.press(Control.DENY)
-        rates = [row.rate_mm_per_day for row in check.listed.fruitlets if row.refs]
-        assert set(rates) == {None}, f"1: tag {tag_id} has rates from another cluster"
+        # The answer is about the photos, so a rate may still start at a sheet of caliper sizes.
+        lists = self.load_season().load_lists(tag_id).by_day.values()
+        sheets = [listed for listed in lists if listed.source is SizeSource.CALIPERS]
+        calipers_mm = {row.diameter_mm for sheet in sheets for row in sheet.fruitlets}
+        for row in check.listed.fruitlets:
+            if row.refs and row.rate_mm_per_day is not None:
+                assert row.last_mm in calipers_mm, f"1: tag {tag_id} has rates from another cluster"
         assert self.load_season().load_list(tag_id, day).needs_check, "2: the earlier list stands"
         self.orchard.denied.update(
             (tag_id, on) for on in self.load_season().visits if on < self.day
