@@ -17,6 +17,7 @@ from export.simulator.cameras import CameraPreset
 from export.simulator.capture import FIRST_DAY
 from export.simulator.passes import PASS_S, SimulatedPass
 from export.simulator.plan import FIRST_TAG_ID
+from fieldcam import __version__
 from fieldcam._util.atomic import make_temp_path, write_durably
 from fieldcam._util.command_line import Count, parse_count, parse_with
 from fieldcam.errors import InputError
@@ -29,7 +30,8 @@ TIMES_S = [frame / FRAMES_PER_S for frame in range(round(PASS_S * FRAMES_PER_S))
 VARIETY = Variety(mean_diameter_mm=8.5, persist_fraction=0.4, elongation=1.08)
 BLOCK_CLUSTERS, CLUSTERS_PER_TREE = 40, 5
 CALIPER_SD_MM = 0.15
-CACHE = Path("export/.cache/walks")
+CACHE = Path("export/.cache/walks") / __version__
+"""Another version's frames may not fit the truth, because its hand moves differently."""
 
 
 def plan_walk(seed: int, filmed: Sequence[int], camera: CameraPreset) -> BlockPlan:

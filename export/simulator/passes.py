@@ -34,8 +34,14 @@ PASS_S = 2 * PAN_S + AIM_S + LOOP_S + WAIT_S
 PAN_DEG = 50.0
 EASING = 0.06
 """The fraction of the loop in which the hand speeds up, and in which it slows down."""
-WANDER = ((0.6, 0.3), (0.25, 0.9), (0.04, 3.1))
-"""The amplitude in degrees and the frequency in Hz of each component of the aiming error."""
+WANDER = ((4.7, 0.11), (1.7, 0.32), (1.9, 0.8), (0.5, 2.1))
+"""The amplitude in degrees and the frequency in Hz of each component of the aiming error.
+
+They give an sd of 3.8° about each axis, at 12°/s. That is how the camera wanders in the `teddy`
+sequence of the TUM RGB-D benchmark (Sturm et al. 2012), which circles an object at our speed.
+"""
+RESTING_WANDER, SETTLING_S = 0.15, 1.0
+"""The fraction of that error in a hand at rest, and the time that the change takes."""
 SHARP_MM, FEATHER_PX = 105.0, 48
 """How far from the cluster frames are rendered in full, and the width of the soft edge there."""
 PAN_EXPOSURE_S = 0.02
@@ -65,6 +71,18 @@ def follow_path_deg(path_deg: Floats, elapsed: float) -> Floats:
     steps_deg = np.linalg.norm(np.diff(path_deg, axis=0, prepend=path_deg[:1]), axis=1)
     fractions = steps_deg.cumsum() / steps_deg.sum()
     return np.array([np.interp(covered, fractions, axis_deg) for axis_deg in path_deg.T])
+
+
+def compute_aiming_error_deg(time_s: float, phases_rad: F32) -> Floats:
+    """Return the hand's (3,) yaw, pitch and roll at a time of a pass.
+
+    `phases_rad` has a row for each component of `WANDER`, and a column for each axis.
+    """
+    amplitudes_deg, hertz = np.array(WANDER).T
+    angles_deg = amplitudes_deg @ np.sin(2 * np.pi * hertz[:, None] * time_s + phases_rad)
+    looped_s = time_s - PAN_S - AIM_S
+    from_rest_s = min(looped_s, LOOP_S - looped_s)
+    return np.asarray(angles_deg * np.interp(from_rest_s, (0, SETTLING_S), (RESTING_WANDER, 1)))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -105,8 +123,7 @@ class SimulatedPass:
     def compute_pose(self, time_s: float) -> CameraPose:
         """Return the left camera's pose, including the pans and the aiming error."""
         pose = _orbit(self.shot.pose, self.scene, self.compute_direction_deg(time_s))
-        amplitudes_deg, hertz = np.array(WANDER).T
-        angles_deg = amplitudes_deg @ np.sin(2 * np.pi * hertz[:, None] * time_s + self.phases_rad)
+        angles_deg = compute_aiming_error_deg(time_s, self.phases_rad)
         angles_deg[0] += _compute_pan_deg(time_s)
         turn = Rotation.from_euler("yxz", angles_deg, degrees=True).as_matrix().astype(np.float32)
         return CameraPose(turn @ pose.rotation, turn @ pose.translation_mm)
