@@ -249,9 +249,9 @@ class FruitletList:
         """Whether it is unknown, and its views show no fruit that is surely the cluster's.
 
         Such scans are not missing at random: the scan of a stripped cluster is empty, or shows a
-        neighbor and is doubted.
+        neighbor and is doubted. A confirmation that leaves the doubt open changes nothing.
         """
-        shows_own_fruit = self.present > 0 and (self.ambiguity is None or self.is_confirmed)
+        shows_own_fruit = self.present > 0 and self.ambiguity is None
         return self.outcome is ScanOutcome.UNKNOWN and bool(self.used) and not shows_own_fruit
 
     def find(self, number: int) -> ListedFruitlet | None:

@@ -341,7 +341,7 @@ def test_confirmation_says_nothing_about_the_last_visit(made: StoredWalk, is_sam
     view = check.press(Control.CONFIRM)
     assert view.earlier is not None and check.listed.next_step is NextStep.CONFIRM
     assert not (list_rates(check.listed) or check.listed.count(Presence.FALLEN))
-    assert not check.listed.may_be_bare
+    assert check.listed.may_be_bare
 
     check.press(Control.CONFIRM if is_same else Control.DENY)
     listed = check.listed
