@@ -56,6 +56,7 @@ from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_
 from fieldcam.growth.visits import (
     MIN_CLUSTERS,
     BlockVisit,
+    extend_visit,
     group_visits,
     select_baseline,
     select_interval,
@@ -508,10 +509,15 @@ def compute_forecast(
         InputError: If the visits do not exist or no fruitlet has a possible size on both.
     """
     block, choices = fill_blanks(observed, assumptions)
-    block, empty = interpret_empty_scans(block, assumptions)
     block, bare_trees, bare = exclude_bare_trees(block, assumptions)
     before, after = select_interval(block, start, end, assumptions.baseline)
     baseline = select_baseline(block, before, assumptions.baseline)
+    # Both interpretations of the empty scans must be about the same visits.
+    block, empty = interpret_empty_scans(block, assumptions)
+    if empty.chosen is Assumption.EMPTY_SCANS_BARE:
+        baseline, before, after = (
+            extend_visit(block, visit) for visit in (baseline, before, after)
+        )
     block, typos, trees, suspect = _exclude_suspect_sizes(block, before, after, assumptions)
     summary = summarize_interval(block, before, after)
     flags = {flagged.flag for interval in summary for flagged in interval.flags}

@@ -18,7 +18,6 @@ Stored blocks and caliper tables both use `recommend`. It returns codes and numb
 
 import math
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from enum import StrEnum
@@ -153,14 +152,20 @@ def recommend(
     """
 
     def decide_if(*answers: Assumption) -> Recommendation:
-        with suppress(InputError):  # An assumption that leaves no forecast is not plausible.
+        try:
             return decide(estimate(assumptions.with_answers(*answers)))
-        return best
+        except InputError:
+            # A reading of a table that leaves no forecast is not plausible, but bare clusters are.
+            return incomputable if Assumption.EMPTY_SCANS_BARE in answers else best
+
+    def is_decisive(other: Recommendation) -> bool:
+        return other is incomputable or other.code.is_thinning != is_spray
 
     def compute_shift(answer: Assumption) -> float:
         return _compute_excess(others[answer]) - _compute_excess(best)
 
     best = decide(estimate(assumptions))
+    incomputable = decide(replace(best.evidence, crop=None, shown_crop=None, set_pct=None))
     choices = {choice.chosen.question: choice for choice in best.evidence.choices}
     others = {
         other: decide_if(other) for choice in choices.values() for other in choice.alternatives
@@ -168,11 +173,10 @@ def recommend(
     is_spray = best.code.is_thinning
     # Only a lighter crop can take the spray away, and only a heavier one can add it.
     ranked = sorted(others, key=compute_shift, reverse=not is_spray)
-    decisive = [k for k in ranked if others[k].code.is_thinning != is_spray]
+    decisive = [k for k in ranked if is_decisive(others[k])]
     together = {k.question: k for k in reversed(ranked) if (compute_shift(k) < 0) == is_spray}
     if not decisive and len(together) > 1:
-        is_changed = (decide_if(*together.values()).code.is_thinning) != is_spray
-        decisive = ranked if is_changed else []
+        decisive = ranked if is_decisive(decide_if(*together.values())) else []
     if not decisive:
         # The advice must agree with the interval beside it, which may be wider.
         shown = replace(best.evidence, crop=best.evidence.shown_crop or best.evidence.crop)

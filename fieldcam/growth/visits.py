@@ -276,6 +276,16 @@ def find_visit(block: BlockRecord, day: date) -> BlockVisit:
     raise InputError(f"Block {block.name} was not measured on {day}.", f"Visits: {days}.")
 
 
+def extend_visit(block: BlockRecord, visit: BlockVisit) -> BlockVisit:
+    """Return a visit with the clusters that it has gained since scans were added to its block."""
+
+    def count_shared(other: BlockVisit) -> int:
+        return sum(other.days_of.get(tag) == days for tag, days in visit.days_of.items())
+
+    regrouped = max(group_visits(block), key=count_shared)
+    return replace(regrouped, days_of={**regrouped.days_of, **visit.days_of})
+
+
 def find_days_in_other_year(days: Set[date], others: Set[date]) -> list[date]:
     """Return the days that match one of `others` except for the year, unless any matches fully."""
     if days & others:

@@ -9,6 +9,7 @@ import pytest
 from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 from support.factories.sources import SOURCES
 
+from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice, Question
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.recommendation import (
@@ -376,3 +377,29 @@ def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
         plan = CropPlan.from_trees(trees, {Setting.TARGET_FRUIT_PER_TREE: target})
         assert advise(make_clusters(40), plan) is expected
     assert advise(make_clusters(40), plan, CALIPERS, Assumption.ODD_TREES_MEDIAN) is ON_TARGET
+
+
+@pytest.mark.parametrize(("day", "rescans"), [(6, 8), (7, 8), (7, 1), (12, 8)])
+def test_doubted_rescans_do_not_release_the_advice(day: int, rescans: int) -> None:
+    """Eight of 40 clusters may be bare. If they are, the block is on target."""
+    stripped = range(32, 40)
+    fruitlets = make_clusters(32) + [made_fruitlet(tag, "king", {0: 8.0}) for tag in stripped]
+    scans = {(tag, on(4)) for tag in stripped} | {(tag, on(day)) for tag in stripped[:rescans]}
+    block = replace(made_block(fruitlets, CAMERA), empty_scans=frozenset(scans))
+    advice = compute_growth_report(block, plan=CropPlan(100, 80)).recommendation
+    assert get_outcome(advice) is Question.EMPTY_SCANS
+    if_bare = advice.alternatives[Assumption.EMPTY_SCANS_BARE].evidence
+    assert if_bare.visits == advice.evidence.visits
+    assert if_bare.crop is not None and if_bare.crop.fruit == pytest.approx(80)
+
+
+@pytest.mark.parametrize("fruit", [100, 150])
+def test_advice_waits_if_bare_scans_leave_no_forecast(fruit: int) -> None:
+    choice = Choice(Assumption.EMPTY_SCANS_FAILED, (Assumption.EMPTY_SCANS_BARE,), 8)
+
+    def estimate(assumptions: Assumptions) -> CropEvidence:
+        if Assumption.EMPTY_SCANS_BARE in assumptions.answers:
+            raise InputError("No fruitlet has a rate.")
+        return replace(make_evidence(fruit - 10, fruit + 10), choices=(choice,))
+
+    assert get_outcome(recommend(estimate, NO_ASSUMPTIONS)) is Question.EMPTY_SCANS

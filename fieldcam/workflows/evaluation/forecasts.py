@@ -128,7 +128,9 @@ def compare_forecasts(
     if not tags:
         raise InputError("No whole cluster was measured by both methods on both visits.")
     shared = [scan for scan in usable if scan.tag_id in tags]
-    start, end = (visit.get_day(min(tags)) for visit in visits)
+    # A day on which the camera found only bare clusters is no visit of its record.
+    measured = tags - {scan.tag_id for scan in shared if scan.is_bare}
+    start, end = (visit.get_day(min(measured or tags)) for visit in visits)
     camera, calipers = (
         compute_forecast(build(block, shared), start, end, assumptions=_BARE_IS_CONFIRMED)
         for build in (_build_camera_record, _build_caliper_record)
