@@ -25,7 +25,7 @@ MIB = 2**20
 IN_USE_HINT = "If another program, such as Excel, has it open, close it. Or check its permissions."
 """Windows reports an open file as a permission error."""
 WAIT_PER_CPU_S = 6
-"""Wall-clock seconds that a parser gets per CPU second, because the machine may be busy."""
+"""The seconds that a parser gets per CPU second, because it may wait for a slow disk."""
 
 
 @dataclass(frozen=True, slots=True)

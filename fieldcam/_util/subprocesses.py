@@ -8,6 +8,7 @@ child's. Requests are pickled. Each gets one reply, which is preceded by its fou
 multiprocessing, because it would import the script of whoever calls fieldcam's API a second time.
 """
 
+import math
 import os
 import pickle
 import signal
@@ -43,6 +44,10 @@ _PICKLE_PROTOCOL = 5
 _DEFAULT_VARIABLES = {"OPENBLAS_NUM_THREADS": "1"}
 """Our matrices are small, so the threads of BLAS would only spin on the networks' cores."""
 _MIN_PIPE_BYTES = 512
+_SAMPLE_S = 0.2
+"""How often to check whether a process that has not replied is waiting for a core."""
+_MAX_SLOWDOWN = 50
+"""However busy the computer is, a timeout ends after this many times its length."""
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9
 """A process that has not exited this long after being killed is abandoned."""
@@ -160,8 +165,9 @@ class Subprocess:
         self._requests = self._process.stdin
         system.enlarge_pipe(self._requests.fileno())
         system.enlarge_pipe(self._process.stdout.fileno())
-        self.last_output_s = monotonic()
-        """The time of the last reply from the process, or of its start."""
+        self.watched_s = monotonic()
+        """When a request last checked on the process, or else when that started."""
+        self._writer: threading.Thread | None = None
         self._wakeup = wakeup or Wakeup()
         self._output: deque[bytes | ProtocolError | EOFError] = deque()
         """The replies, and last the reason why no more will come."""
@@ -177,16 +183,14 @@ class Subprocess:
     def request(self, request: object, timeout_s: float | None = None) -> bytes:
         """Send a picklable request and return the reply.
 
+        The time in which the process waits for a core does not count toward `timeout_s`. So a busy
+        computer only delays the reply, whereas a deadlock or an endless loop times out.
+
         Raises:
             TimeoutError: If there is no reply in time. The process must then be killed.
         """
-
-        def has_ended() -> bool:
-            return bool(self._output) or self._wakeup.closing.is_set()
-
-        self._send(request, timeout_s)
-        with self._wakeup.changed:
-            self._wakeup.changed.wait_for(has_ended, timeout_s)
+        self._send(request)
+        self._wait_for_output(math.inf if timeout_s is None else timeout_s)
         if (reply := self._take_reply()) is None:
             raise TimeoutError
         return reply
@@ -216,6 +220,8 @@ class Subprocess:
         with suppress(TimeoutExpired):
             self._process.wait(_EXIT_TIMEOUT_S)
             self._reader.join(_EXIT_TIMEOUT_S)
+            if self._writer is not None:
+                self._writer.join(_EXIT_TIMEOUT_S)
         with suppress(OSError):  # A request that was never read may still be buffered.
             self._requests.close()
 
@@ -225,22 +231,43 @@ class Subprocess:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _send(self, message: object, timeout_s: float | None) -> None:
-        # A large message does not fit in the pipe, so a frozen process would block this forever.
-        watchdog = threading.Timer(timeout_s or threading.TIMEOUT_MAX, self.kill)
-        watchdog.daemon = True
+    def _send(self, message: object) -> None:
         data = pickle.dumps(message, _PICKLE_PROTOCOL)
-        if may_block := len(data) > _MIN_PIPE_BYTES:
-            watchdog.start()
-        try:
-            self._requests.write(data)
-            self._requests.flush()
-        except OSError as error:
-            raise self._make_exit_error() from error
-        finally:
-            if may_block:
-                watchdog.cancel()
-                watchdog.join()
+
+        def write() -> None:
+            with suppress(OSError, ValueError):  # The reader reports that the process is gone.
+                self._requests.write(data)
+                self._requests.flush()
+
+        if len(data) <= _MIN_PIPE_BYTES:
+            write()
+            return
+        # A large message does not fit in the pipe, so a frozen process would block this forever.
+        if self._writer is not None:
+            self._writer.join()  # Its request has been answered.
+        self._writer = threading.Thread(target=write, daemon=True)
+        self._writer.start()
+
+    def _wait_for_output(self, left_s: float) -> None:
+        """Wait for output or shutdown, until the process has computed or slept for `left_s`."""
+
+        def has_ended() -> bool:
+            return bool(self._output) or self._wakeup.closing.is_set()
+
+        before = None
+        step_s = min(left_s, _SAMPLE_S)
+        while left_s > 0:
+            self.watched_s = monotonic()
+            with self._wakeup.changed:
+                if self._wakeup.changed.wait_for(has_ended, step_s):
+                    return
+            use = system.measure_cpu_use(self._process.pid)
+            if use is not None and use.is_runnable:
+                computed_s = use.time_s - (before or use).time_s
+                left_s -= min(max(computed_s, step_s / _MAX_SLOWDOWN), step_s)
+            else:
+                left_s -= step_s
+            before = use
 
     def _read(self, pipe: IO[bytes]) -> None:
         """Move replies from the pipe to the output queue until it closes or is misused."""
@@ -248,7 +275,6 @@ class Subprocess:
         with pipe, suppress(OSError):
             try:
                 for reply in read_frames(pipe):
-                    self.last_output_s = monotonic()
                     if self._output:
                         raise ProtocolError("The process sent more than one reply.")
                     with self._wakeup.changed:

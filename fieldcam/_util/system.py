@@ -20,6 +20,7 @@ from contextlib import suppress
 from functools import cache
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from pathlib import Path
+from typing import NamedTuple
 
 from fieldcam.errors import UnsupportedSystemError
 
@@ -397,6 +398,47 @@ def lower_priority(niceness: int, thread_only: bool = False) -> None:
             import psutil
 
             psutil.Process().nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", niceness))
+
+
+class CpuUse(NamedTuple):
+    """A process's CPU time so far, and whether it is running or waiting for a core right now."""
+
+    time_s: float
+    is_runnable: bool
+
+
+def measure_cpu_use(pid: int) -> CpuUse | None:
+    """Return a process's use of the CPU, or None if it has ended.
+
+    Only Linux shows which threads wait for a core. Elsewhere, any process may be waiting while all
+    cores have been busy since this thread last asked.
+    """
+    if sys.platform == "linux":
+        try:
+            fields = _read_stat(Path(f"/proc/{pid}"))
+            threads = list(Path(f"/proc/{pid}/task").iterdir())
+        except OSError:
+            return None
+        states = set()
+        for thread in threads:
+            with suppress(OSError):
+                states.add(_read_stat(thread)[0])
+        user_ticks, system_ticks = map(int, fields[11:13])
+        return CpuUse((user_ticks + system_ticks) / os.sysconf("SC_CLK_TCK"), b"R" in states)
+    import psutil
+
+    try:
+        # On Windows, the Python of a virtual environment only launches the real one.
+        process = psutil.Process(pid)
+        times = [member.cpu_times() for member in (process, *process.children())]
+    except psutil.Error:
+        return None
+    return CpuUse(sum(used.user + used.system for used in times), psutil.cpu_percent() > 90)
+
+
+def _read_stat(folder: Path) -> list[bytes]:
+    """Return the fields of a task's `stat` file, from its state on. Its name may hold spaces."""
+    return (folder / "stat").read_bytes().rpartition(b")")[2].split()
 
 
 def exit_with_parent(parent_pid: int, gracefully: bool = False) -> None:

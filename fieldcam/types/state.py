@@ -60,7 +60,7 @@ class WorkerLimits:
     """Timeouts and retry limits for the analysis worker."""
 
     pair_s: float = 10.0
-    """How long one pair may take before the process is killed."""
+    """How long one pair may take before the process is killed, apart from waiting for a core."""
     first_pair_s: float = 60.0
     """The timeout for the warm-up and the first pair, which are slow with a cold disk cache."""
     ping_every_s: float = 5.0

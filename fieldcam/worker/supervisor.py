@@ -346,7 +346,7 @@ class Supervisor:
 
     @property
     def is_responsive(self) -> bool:
-        """Whether the process has responded within its longest timeout.
+        """Whether the supervisor is still watching the process, which it would stop after a hang.
 
         This is also true after the worker has stopped, because the status shows that and captures
         continue.
@@ -355,7 +355,7 @@ class Supervisor:
         if process is None or self.status.state is AnalysisState.STOPPED:
             return True
         longest_s = self._limits.first_pair_s + self._limits.ping_every_s
-        return monotonic() - process.subprocess.last_output_s <= longest_s
+        return monotonic() - process.subprocess.watched_s <= longest_s
 
     def restart(self) -> None:
         """Restart a stopped worker with its crash counts reset. Otherwise do nothing."""

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -62,16 +63,48 @@ def test_script_without_a_main_guard_runs_once(tmp_path: Path) -> None:
 
 @pytest.mark.integration
 def test_no_thread_outlives_the_process(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Delay the exit of each timer thread, as a busy machine can."""
-    run = threading.Timer.run
+    """Delay the exit of each thread, as a busy machine can."""
+    run = threading.Thread.run
 
-    def run_and_linger(timer: threading.Timer) -> None:
-        run(timer)
-        time.sleep(0.5)
+    def run_and_linger(thread: threading.Thread) -> None:
+        run(thread)
+        time.sleep(0.2)
 
-    monkeypatch.setattr(threading.Timer, "run", run_and_linger)
+    monkeypatch.setattr(threading.Thread, "run", run_and_linger)
     baseline = LeakBaseline()
     with FunctionProcess() as process:
-        process.call(os.getpid)
-        process.call(os.getpid)
+        process.call(len, bytes(10_000))
+        process.call(len, bytes(10_000))
     assert baseline.find_leaks() == []
+
+
+@pytest.fixture
+def starved() -> Iterator[FunctionProcess]:
+    """A process that shares its one core with four busy ones."""
+    if sys.platform != "linux":
+        pytest.skip("needs Linux to choose a core")
+    core = {min(os.sched_getaffinity(0))}
+    with FunctionProcess() as process:
+        process.call(os.sched_setaffinity, 0, core)
+        rivals = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(4)]
+        for rival in rivals:
+            os.sched_setaffinity(rival.pid, core)
+        yield process
+        for rival in rivals:
+            rival.kill()
+            rival.wait()
+
+
+@pytest.mark.integration
+def test_waiting_for_a_core_is_no_timeout(starved: FunctionProcess) -> None:
+    work = "from time import process_time as now\nend = now() + 0.3\nwhile now() < end: pass"
+    started_s = time.monotonic()
+    starved.call(exec, work, timeout_s=0.8)
+    assert time.monotonic() - started_s > 0.8
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("step", ["pass", "time.sleep(0.01)", "time.sleep(600)"])
+def test_hang_times_out_on_a_busy_computer(starved: FunctionProcess, step: str) -> None:
+    with pytest.raises(TimeoutError):
+        starved.call(exec, f"import time\nwhile True: {step}", timeout_s=0.1)
