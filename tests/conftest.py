@@ -30,11 +30,9 @@ from support.recordings import WalkedDemo
 from support.supervisor import PATIENT, TESTS, Watch, Watched
 from support.synthetic_tags import tag_cells
 
-from fieldcam._util.system import lower_priority
 from fieldcam.api import pairs
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.worker.main import NICENESS as WORKER_NICENESS
 
 if TYPE_CHECKING:
     from support.emulated_camera.bus import UsbBus
@@ -63,8 +61,6 @@ def pytest_configure() -> None:
     """Isolate the run from inherited signal handling, and keep temporary files in memory."""
     if os.name == "posix":
         stop_inheriting_signal_handling()
-        # The analysis yields to the app. Other tests would starve it until it times out.
-        lower_priority(WORKER_NICENESS)
     for name in ("DISPLAY", "WAYLAND_DISPLAY"):  # Reports would open in the browser.
         os.environ.pop(name, None)
     # Workers and subprocesses inherit this. Every core is busy, so BLAS threads would only spin.

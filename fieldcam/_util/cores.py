@@ -12,8 +12,12 @@ MAX_THREADS = 16
 IMPORT_WORKER_CORES, IMPORT_WORKER_BYTES = 2, 1_500_000_000
 """The needs of one subprocess that reads videos and one that analyzes their passes."""
 BATCH_WORKER_BYTES = 750_000_000
-LIVE_VIEW_NICENESS = 3
-"""The response to a key comes first, but the live view comes well before the networks."""
+BACKGROUND_NICENESS = 5
+"""The priority of work that yields to the keys and the live view: a third of a normal share.
+
+It yields as much to every other program, and cannot be raised again. At 10, a few busy programs
+would leave the analysis 5% of a core, while the operator waits for its list.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
 
 from fieldcam._util import system
-from fieldcam._util.cores import LIVE_VIEW_NICENESS
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import IncompleteFrameError, VideoError
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySideFrame
@@ -178,7 +177,6 @@ _readers: list[VideoReader] = []
 
 def _open(path: Path) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
-    system.lower_priority(LIVE_VIEW_NICENESS)
     system.reuse_large_buffers()
     from fieldcam.storage.formats.video import VideoReader
 

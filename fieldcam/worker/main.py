@@ -11,14 +11,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from fieldcam._util import subprocesses, system
+from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam.vision.providers import read_requested_providers
 
 if TYPE_CHECKING:
     from fieldcam.types.state import WorkerConfig
     from fieldcam.worker.protocol import Backend
 
-NICENESS = 10
-"""The networks keep the cores busy, and the UI's response to a key must take priority."""
 _MEMORY_BYTES = 4 << 30
 """Four times the memory of a whole-image run, so only a runaway process reaches it."""
 
@@ -36,7 +35,7 @@ def limit_worker() -> None:
     """Lower this process's priority, limit its memory, and log a traceback if it crashes."""
     if not read_requested_providers():  # A GPU's driver maps far more memory than it uses.
         system.limit_resources(_MEMORY_BYTES)
-    system.lower_priority(NICENESS)
+    system.lower_priority(BACKGROUND_NICENESS)
     system.reuse_large_buffers()
     faulthandler.enable()
 

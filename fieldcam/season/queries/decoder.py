@@ -12,6 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam._util import system
+from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.storage.formats.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
@@ -20,8 +21,6 @@ from fieldcam.types.images import BAYER_CELLS, as_rgb, split_frame
 
 TIMEOUT_S = 20.0
 """Decoding takes half a second on an idle machine."""
-NICENESS = 5
-"""The screen and the next verdict have priority."""
 
 
 class SourcePixels(NamedTuple):
@@ -123,7 +122,7 @@ def _load_source_pixels(calibration: Path, width: int, height: int) -> SourcePix
 
 def _compute_source_pixels(calibration: Path, width: int, height: int) -> SourcePixels | None:
     """Lower this process's priority and round the left camera's rectification maps."""
-    system.lower_priority(NICENESS)
+    system.lower_priority(BACKGROUND_NICENESS)
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
     try:
@@ -168,7 +167,7 @@ def _decode_in_subprocess(path: Path) -> ImageU8:
 
 def _decode(path: Path) -> ImageU8:
     """Lower this process's priority and decode an image with OpenCV."""
-    system.lower_priority(NICENESS)
+    system.lower_priority(BACKGROUND_NICENESS)
     from fieldcam.storage.formats.images import read_image
 
     return read_image(path)

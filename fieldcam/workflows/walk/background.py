@@ -15,6 +15,7 @@ from pathlib import Path
 from time import monotonic
 
 from fieldcam._util import system
+from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import Receiver, Source
@@ -42,7 +43,6 @@ from fieldcam.workflows.walk.messages import (
     TaskFailed,
 )
 
-SYNC_NICENESS = 19
 PROGRESS_INTERVAL_S = 1.0
 CLOSE_TIMEOUT_S = 3.0
 TABLES_DELAY_S = 0.15
@@ -129,7 +129,7 @@ class BackgroundSync:
 
     def _run(self, targets: Sequence[str]) -> None:
         """Push to each remote in the low-priority sync thread and report the results."""
-        system.lower_priority(SYNC_NICENESS, thread_only=True)
+        system.lower_priority(BACKGROUND_NICENESS, thread_only=True)
         results = tuple(self._try_to_send(target) for target in targets)
         errors = (f"{result.target}: {result.error}" for result in results if result.error)
         self.state = replace(self.state, running=False, error=" ".join(errors))
