@@ -41,8 +41,15 @@ class Guide(StrEnum):
     """The aim is good, and the pass or the photo starts once the camera is steady."""
     CIRCLE = "circle"
     """A pass is under way."""
+    SUSPENDED = "suspended"
+    """A pass waits, because it is not known whether the camera still points at its cluster."""
     PRESS = "press"
     """The aim is good, but the photo will not be taken automatically."""
+
+    @property
+    def is_during_pass(self) -> bool:
+        """Whether more views of a pass are to come."""
+        return self in (Guide.CIRCLE, Guide.SUSPENDED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +65,16 @@ class ImageMotion:
 
     It is a rotation vector in the camera's frame. Circling to the right turns the scene about +y.
     """
+    is_certain: bool = True
+    """Whether so much of the two images matches that they cannot show different places."""
+
+
+@dataclass(frozen=True, slots=True)
+class Relocalization:
+    """A certain match of a preview with the last one before the image motion was lost."""
+
+    previews_ago: int
+    motion: ImageMotion
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +156,7 @@ class PreviewResult:
     """The motion since the previous preview, or None if the two have too little in common."""
     rings: tuple[LiveRing, ...] = ()
     """They are only for display."""
+    relocalization: Relocalization | None = None
 
     @property
     def aimed(self) -> TagPose | None:

@@ -8,13 +8,14 @@ also shows which way the camera went, and how far.
 import math
 from collections import deque
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import cast
 
 import cv2
 import numpy as np
 
 from fieldcam.types import BoolMask, Calibration, Floats, ImageU8, Region, TagPose
-from fieldcam.types.aiming import ImageMotion, PreviewResult
+from fieldcam.types.aiming import ImageMotion, PreviewResult, Relocalization
 from fieldcam.vision.tags import SHADOW_CURVES, TagHint, detect_tags
 
 HINT_PREVIEWS, HINT_SIDES = 16, 1.5
@@ -30,6 +31,10 @@ MIN_COHERENT_CORNERS = 8
 
 Some corners always seem to be found again, even in another scene, but they move at random.
 """
+CERTAIN_CORNERS = 30
+"""If this many corners move as a neighbor does, two images show the same place."""
+KEYFRAME_PREVIEWS = 40
+"""For how many previews the last image before a loss of the motion is sought again."""
 NEIGHBOR_PX, SAME_FLOW_PX = 30.0, 2.0
 CARD_RADIUS = 1.5
 """How far a tag's card reaches from its center, relative to the tag's corners."""
@@ -47,6 +52,9 @@ class PreviewSequence:
     def __init__(self, finds_motion: bool = True) -> None:
         self._finds_motion = finds_motion
         self._before: ImageU8 | None = None
+        self._keyframe: ImageU8 | None = None
+        """The last image before the motion was lost, until it is matched or a tag is aimed at."""
+        self._keyframe_age = 0
         self._hints: deque[TagHint | None] = deque(maxlen=HINT_PREVIEWS)
 
     def analyze(
@@ -64,14 +72,32 @@ class PreviewSequence:
         """
         hint = next(filter(None, reversed(self._hints)), None)
         tags = detect_tags(gray, camera and camera.subsample(step), tag_size_mm, hint)
-        motion = None
+        seen = PreviewResult(tags, camera)
         if self._before is not None and self._before.shape == gray.shape:
-            motion = estimate_motion(self._before, gray, camera, tags)
+            seen = replace(seen, motion=estimate_motion(self._before, gray, camera, tags))
+            seen = replace(seen, relocalization=self._relocalize(gray, seen))
+        else:
+            self._keyframe = None
         if self._finds_motion:
             self._before = gray
-        seen = PreviewResult(tags, camera, motion)
         self._hints.append(None if seen.aimed is None else _hint_at(seen.aimed))
         return seen
+
+    def _relocalize(self, gray: ImageU8, seen: PreviewResult) -> Relocalization | None:
+        """Keep the image before a loss of the motion, and return a later image's match with it."""
+        self._keyframe_age += 1
+        if self._keyframe is None and seen.motion is None:
+            self._keyframe = self._before
+            self._keyframe_age = 1
+        if seen.aimed is not None or self._keyframe_age > KEYFRAME_PREVIEWS:
+            self._keyframe = None
+        if self._keyframe is None or self._keyframe is self._before:
+            return None
+        motion = estimate_motion(self._keyframe, gray, seen.calibration, seen.tags)
+        if motion is None or not motion.is_certain:
+            return None
+        self._keyframe = None
+        return Relocalization(self._keyframe_age, motion)
 
 
 def _hint_at(tag: TagPose) -> TagHint:
@@ -121,13 +147,14 @@ def estimate_motion(
     least_px, most_px = np.percentile((end - start)[central], (20, 80), axis=0)
     x, y = (np.clip(0, least_px, most_px) / FLOW_WIDTH_PX).tolist()
     parallax = float(np.median(np.linalg.norm(end - turned, axis=1))) / FLOW_WIDTH_PX
+    is_certain = bool(is_coherent.sum() >= CERTAIN_CORNERS)
     if camera is None:
-        return ImageMotion((x, y), parallax)
+        return ImageMotion((x, y), parallax, is_certain=is_certain)
     turn_deg = _estimate_turn_deg(start, end, (x, y), camera)
     limit_deg = MAX_DEG_PER_PARALLAX * parallax
     if (angle_deg := np.linalg.norm(turn_deg[:2])) > limit_deg:
         turn_deg[:2] *= limit_deg / angle_deg
-    return ImageMotion((x, y), parallax, tuple(turn_deg.tolist()))
+    return ImageMotion((x, y), parallax, tuple(turn_deg.tolist()), is_certain)
 
 
 def _estimate_turn_deg(

@@ -108,3 +108,15 @@ class Hand:
                 rise_deg = -rise_deg - 2 * math.degrees(math.atan(BELOW_MM / self.range_mm))
             tags.append(tag(self.at, self.range_mm, yaw_deg, rise_deg=rise_deg))
         return PreviewResult(tuple(tags), CAMERA, motion), self.time_s
+
+
+def cover(move: Frames) -> Frames:
+    """Yield the previews of a move with a leaf before the lens."""
+    for _, time_s in move:
+        yield PreviewResult((), CAMERA), time_s
+
+
+def stall(move: Frames) -> Frames:
+    """Yield only the last preview of a move, which has nothing in common with the one before it."""
+    *_, (seen, time_s) = move
+    yield PreviewResult(seen.tags, CAMERA), time_s

@@ -19,7 +19,7 @@ from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, ImageU8, Preview
 from fieldcam.types.aiming import ImageMotion
 from fieldcam.types.state import WorkerConfig
-from fieldcam.vision.previews import estimate_motion
+from fieldcam.vision.previews import PreviewSequence, estimate_motion
 from fieldcam.worker.previews import PreviewProcess
 
 RANGE_MM = 440.0
@@ -142,3 +142,18 @@ def test_another_scene_or_a_blank_image_has_no_motion() -> None:
     blank = np.zeros((270, 360), np.uint8)
     assert estimate_motion(make_scene(), make_scene(seed=1)) is None
     assert estimate_motion(blank, blank) is None
+
+
+@pytest.mark.parametrize("is_same_place", [True, False])
+def test_image_from_before_a_covered_lens_is_recognized(is_same_place: bool) -> None:
+    leaf = make_scene(seed=2)
+    after = make_scene(9, 9, seed=0 if is_same_place else 1)
+    sequence = PreviewSequence()
+    *earlier, match = (
+        sequence.analyze(image, 1, None, 28.0).relocalization
+        for image in (make_scene(), leaf, leaf.copy(), after)
+    )
+    assert earlier == [None] * 3 and (match is not None) == is_same_place
+    if match is not None:
+        assert match.previews_ago == 3
+        assert match.motion.pan == pytest.approx((9 / 360, 0), abs=0.001)

@@ -24,8 +24,8 @@ SWITCH_S = 1.0
 """How long to aim at a cluster that needs no pass, in order to go there."""
 MAX_PASSES, MAX_FAILURES = 2, 2
 """The complete passes of one stay, and the failed photos in a row, before the operator must ask."""
-MAX_MISSED_PREVIEWS = 10
-"""After this many previews without a frame, the camera may point anywhere."""
+MAX_MISSED_PREVIEWS = 32
+"""After this many previews without a frame, or about four seconds, the camera may point anywhere."""
 
 
 class PhotoRole(Enum):
@@ -173,8 +173,9 @@ class CaptureMachine:
         The cluster that the camera is circling counts even if its tag is hidden, during a pass or
         until the camera pans away. Otherwise it is the tag at the center of the preview.
         """
-        if self._orbit is not None and (self._pass or not self._orbit.has_panned):
-            return self._orbit.tag_id
+        orbit = self._orbit
+        if orbit is not None and not orbit.is_suspended and (self._pass or not orbit.has_panned):
+            return orbit.tag_id
         aimed = self._aim.seen.aimed
         return aimed.id if aimed is not None and self._has_tag_poses else None
 
@@ -411,6 +412,8 @@ class CaptureMachine:
         if self._pass is not None:
             self._fire(self._pass.orbit, can_fire and self._pass.is_view_due)
             guide = Guide.CIRCLE if self._pass.views else Guide.HOLD
+            if self._pass.orbit.is_suspended and self._pass.orbit.has_stopped:
+                guide = Guide.SUSPENDED  # A shorter loss would only make the band flicker.
             coverage = self._pass.orbit.describe()
         elif self._extra_view is not None:
             coverage = self._extra_view.orbit.describe(self._extra_view.wanted_deg)

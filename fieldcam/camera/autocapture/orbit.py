@@ -5,7 +5,7 @@ camera's clock. The same frames therefore give the same views on any machine.
 """
 
 import math
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import combinations
 
 import numpy as np
@@ -68,6 +68,10 @@ MAX_PAUSE_S = 1.8
 """A longer stop ends a complete pass. An incomplete one waits for the movement to go on."""
 AWAY_S, UNREAD_S, MAX_LOOP_S = 0.5, 16.0, 25.0
 """How long the camera may point elsewhere, the tag may be unreadable, and a loop may take."""
+SUSPENDED_S = 4.0
+"""How long a pass waits while it is unknown where the camera points."""
+GAP_S = 0.75
+"""A hand can reach another cluster in this time, so only a certain match bridges a longer gap."""
 
 
 @dataclass(slots=True)
@@ -105,6 +109,8 @@ class Aim:
     def observe(self, seen: PreviewResult, time_s: float) -> None:
         """Update the pan, sharpness, motion, tag and steadiness from a preview at `time_s`."""
         elapsed_s = time_s - self.time_s
+        if elapsed_s > GAP_S and seen.motion is not None and not seen.motion.is_certain:
+            seen = replace(seen, motion=None)
         self.pan = _measure_pan(self.seen, seen)
         self.is_sharp = bool(np.hypot(*self.pan) < BLURRING_PAN_PER_S * elapsed_s)
         self._update_motion(seen, time_s, elapsed_s)
@@ -224,17 +230,18 @@ class OrientationFilter:
         self._misfits_deg = np.array([0.0, FLIP_DEG])
         """How much each of them has disagreed with the turns so far."""
 
-    def advance(self, aim: Aim, tag: TagPose | None) -> None:
-        """Add the camera's turn since the last preview, and correct the sum's drift with the tag.
+    def turn(self, turn_deg: Floats) -> None:
+        """Add the scene's (3,) rotation vector from the image motion."""
+        self._attitude = self._attitude @ _make_rotation(-turn_deg)
+
+    def correct(self, tag: TagPose, is_resting: bool) -> None:
+        """Correct the drift of the summed turns with a reading of the tag.
 
         A flat tag has two mirrored poses that look almost alike. Of the first reading's two, use
         the one that has agreed best with the turns so far. Of this reading's two, use the one as
         read, unless the other fits better by `FLIP_DEG`. Then rotate part of the way toward the
-        direction that they give. `tag` is None if it was not read, and nothing is corrected then.
+        direction that they give.
         """
-        self._attitude = self._attitude @ _make_rotation(-aim.turn_deg)
-        if tag is None:
-            return
         self._anchors = self._anchors or self._compute_anchors(tag)
         bearing = compute_bearing(tag)
         # The first reading and this one each allow two poses, which gives (2, 2, 3) errors.
@@ -249,7 +256,7 @@ class OrientationFilter:
         pose = 1 if flipped_deg + FLIP_DEG < as_read_deg else 0
         miss_deg = misses_deg[anchor, pose]
         # If the camera is at rest, a small disagreement is the tag's card swinging in the wind.
-        allowed_deg = CARD_SWING_DEG if aim.is_resting else 0.0
+        allowed_deg = CARD_SWING_DEG if is_resting else 0.0
         if miss_deg > allowed_deg:
             weight = TAG_WEIGHT * (1 - allowed_deg / miss_deg)
             self._attitude = self._attitude @ _make_rotation(weight * errors_deg[anchor, pose])
@@ -287,6 +294,10 @@ class Orbit:
         """The pan since the tag was last read, or infinity if the tag was off center then."""
         self._pan = np.zeros(2)
         """The pan since the last photo."""
+        self._lost_previews = 0
+        """The number of previews since the last one in which the cluster's place was known."""
+        self.has_left = False
+        """Whether the camera has left the cluster, or has not been known to be there for long."""
         self._has_rival = False
         """Whether the last tag that the camera was seen to point at is another one."""
         self.restart()
@@ -311,28 +322,58 @@ class Orbit:
 
         The camera is on target while it has panned little since it last saw the tag near the image
         center. After it was seen to point at another tag, a smaller pan takes it off target.
+
+        If its motion is lost there, the orbit is suspended. It goes on when the tag is read, or
+        when a preview matches the last one that was followed.
         """
         tag = aim.seen.find_tag(self.tag_id)
-        self.time_s = aim.time_s
-        self._orientation.advance(aim, tag)
-        self.direction_deg = self._orientation.direction_deg
         self._tag = tag
+        self.time_s = aim.time_s
         self._pan = self._pan + aim.pan
         if (aimed := aim.seen.aimed or tag) is not None:
             self._has_rival = aimed.id != self.tag_id
-        if tag is None:
-            self._drift = self._drift + aim.pan
+        if aim.time_s - self._near_s > SUSPENDED_S:
+            self.is_on_target = False
+            self.has_left = True
+            return
+
+        match = aim.seen.relocalization
+        was_near = np.hypot(*self._drift) < LEFT_PAN
+        is_lost = self.is_suspended or (was_near and np.isinf(aim.pan).any())
+        if not is_lost:
+            self._follow(aim, aim.pan, aim.turn_deg)
+        elif match is not None and match.previews_ago == self._lost_previews + 1:
+            self._follow(aim, np.array(match.motion.pan), np.array(match.motion.turn_deg))
+        elif tag is not None:
+            self._follow(aim, aim.pan, aim.turn_deg)
         else:
+            self._lost_previews += 1
+            self.is_on_target = False
+            # A steady aim at another tag starts its pass, which must not wait for this one.
+            self.has_left = aim.tag is not None and aim.tag.id != self.tag_id and aim.is_steady
+
+    def _follow(self, aim: Aim, pan: Floats, turn_deg: Floats) -> None:
+        """Advance by the (2,) pan and the (3,) turn since the last preview that was followed."""
+        if self.is_suspended:
+            self._moved_s = aim.time_s  # Nothing shows that the camera has stopped meanwhile.
+        self._lost_previews = 0
+        self._orientation.turn(turn_deg)
+        if (tag := self._tag) is None:
+            self._drift = self._drift + pan
+        else:
+            self._orientation.correct(tag, aim.is_resting)
             is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
             self._read_s = aim.time_s
             # Infinity keeps the camera off target until the tag is read near the center again.
             self._drift = np.full(2, 0.0 if is_centered else np.inf)
+        self.direction_deg = self._orientation.direction_deg
         drift = float(np.hypot(*self._drift))
         is_near = drift < LEFT_PAN
         may_mean_rival = self._has_rival and (self.has_panned or drift > MOVED_PAN)
         self.is_on_target = is_near and not may_mean_rival
         if is_near:
             self._near_s = aim.time_s
+        self.has_left = aim.time_s - self._near_s > AWAY_S or aim.time_s - self._read_s > UNREAD_S
         if math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
             self._mark_deg = self.direction_deg
             self._moved_s = aim.time_s
@@ -353,9 +394,9 @@ class Orbit:
         return bool(np.hypot(*self._pan) > MOVED_PAN)
 
     @property
-    def has_left(self) -> bool:
-        """Whether the camera has left the cluster, or cannot be known to be there."""
-        return self.time_s - self._near_s > AWAY_S or self.time_s - self._read_s > UNREAD_S
+    def is_suspended(self) -> bool:
+        """Whether it is unknown if the camera still points at the cluster."""
+        return self._lost_previews > 0
 
     def describe(self, wanted_deg: Direction | None = None) -> Coverage:
         """Return the directions of the camera and of its views, for the screen."""
@@ -481,6 +522,8 @@ class ViewSelector:
         )
         # Half of a figure eight has come back too, but with no more views than an arc.
         has_closed_loop = has_come_back and self.views > ARC_VIEWS
+        if self.orbit.is_suspended:  # The camera only seems to have stopped.
+            return has_closed_loop
         is_leaving = not self.orbit.is_on_target
         has_paused = self.is_complete and self.orbit.stopped_s >= MAX_PAUSE_S
         return has_closed_loop or is_leaving or has_paused

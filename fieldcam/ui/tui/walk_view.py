@@ -59,7 +59,7 @@ class WalkView:
         state = self.state
         if state.tag_id is None or not state.fruitlets.used or state.fruitlets.is_interrupted:
             return False
-        is_circling = self.cue is not None and self.cue.guide is Guide.CIRCLE
+        is_circling = self.cue is not None and self.cue.guide.is_during_pass
         return not (is_circling or state.season.get_scan(state.tag_id, state.day).is_analyzing)
 
     @property
@@ -85,7 +85,7 @@ class WalkView:
         """The live picture with its rings."""
         if self.frame is None:
             return None
-        is_busy = self.frame.cue.guide is Guide.CIRCLE or self.state.waiting > 0
+        is_busy = self.frame.cue.guide.is_during_pass or self.state.waiting > 0
         return LiveSketch(self.frame, mark_live(self.frame), is_busy)
 
     @property

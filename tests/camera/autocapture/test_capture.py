@@ -1,6 +1,7 @@
 """The capture machine's passes, its one more look, and its limits."""
 
 import math
+from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
 
@@ -8,10 +9,11 @@ import numpy as np
 import pytest
 from support.factories.cues import RANGE, tag
 from support.gestures import ARC, HALF_LOOP, LOOPS
-from support.hand import FRAME_S, Frames, Hand
+from support.hand import FRAME_S, Frames, Hand, cover, stall
 
 from fieldcam.camera.autocapture.machine import (
     MAX_FAILURES,
+    MAX_MISSED_PREVIEWS,
     MAX_PASSES,
     CaptureMachine,
     MoveTo,
@@ -19,9 +21,9 @@ from fieldcam.camera.autocapture.machine import (
     PassStarted,
     TakePhoto,
 )
-from fieldcam.camera.autocapture.orbit import ARC_VIEWS
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS, SUSPENDED_S
 from fieldcam.types import Floats, ScanState, Stop, WalkRoute
-from fieldcam.types.aiming import Cue, Guide, PreviewResult
+from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult, Relocalization
 from fieldcam.types.fruitlet_lists import PASS_VIEWS, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.state import CameraState
 
@@ -531,7 +533,7 @@ def test_operator_is_at_a_cluster_only_once_the_camera_has_pointed_at_it(
 
 def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:
     operator.play(operator.hand.hold(1))
-    for _ in range(20):
+    for _ in range(MAX_MISSED_PREVIEWS):
         operator.machine.on_preview(None)
         operator.obey()
     assert (operator.heard[-1], operator.machine.subject) == (PassEnded(TAG, 1, False), None)
@@ -540,3 +542,69 @@ def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:
 def test_uncalibrated_camera_is_not_guided(operator: Operator) -> None:
     frames = ((replace(seen, calibration=None), at) for seen, at in operator.hand.hold(3))
     assert (operator.play(frames), operator.photos) == (Guide.NOTHING, [])
+
+
+@pytest.mark.parametrize("fault", [cover, stall])
+@pytest.mark.parametrize("start", [30, 120, 210])
+def test_loop_goes_on_after_two_blind_seconds_once_its_tag_is_read(
+    operator: Operator, fault: Callable[[Frames], Frames], start: int
+) -> None:
+    hand = operator.hand
+    operator.circle(OVAL[:start], start / 40)
+    taken = len(operator.photos)
+    hand.is_tag_readable = False
+    operator.play(fault(hand.trace(OVAL[start : start + 80], 2)))
+    assert operator.play(hand.trace(OVAL[start + 80 : start + 100], 0.5)) is Guide.SUSPENDED
+    assert len(operator.photos) == taken
+    hand.is_tag_readable = True
+    operator.play(hand.trace(OVAL[start + 100 :], (320 - start) / 40), hand.stay())
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, len(operator.photos), True)]
+    assert len(operator.photos) >= 8
+
+
+@pytest.mark.parametrize(("previews_ago", "views"), [(9, ARC_VIEWS), (3, 2)])
+def test_pass_goes_on_only_after_a_match_with_the_last_followed_frame(
+    operator: Operator, previews_ago: int, views: int
+) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(22, 1), cover(hand.hold(1)))
+    hand.is_tag_readable = False
+    match = Relocalization(previews_ago, ImageMotion())
+    operator.play((replace(seen, relocalization=match), at) for seen, at in hand.hold(FRAME_S))
+    operator.play(hand.swing(58, 2))
+    assert len(operator.photos) == views
+
+
+@pytest.mark.parametrize(("degrees", "views", "is_complete"), [(22, 2, False), (60, 4, True)])
+def test_suspended_pass_times_out_with_its_views(
+    operator: Operator, degrees: float, views: int, is_complete: bool
+) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(degrees, 2), cover(hand.hold(SUSPENDED_S - 0.5)))
+    assert operator.heard == [PassStarted(TAG)]
+    operator.play(cover(hand.hold(1)))
+    assert operator.heard[1:] == [PassEnded(TAG, views, is_complete)]
+
+
+def match_by_chance(move: Frames) -> Frames:
+    for seen, time_s in stall(move):
+        yield replace(seen, motion=ImageMotion(is_certain=False)), time_s
+
+
+@pytest.mark.parametrize("fault", [cover, stall, match_by_chance])
+def test_unseen_walk_to_a_cluster_with_a_hidden_tag_takes_no_view(
+    operator: Operator, fault: Callable[[Frames], Frames]
+) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(22, 1), fault(hand.walk_to(None, seconds=1)))
+    operator.scan()
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, 2, False)]
+
+
+@pytest.mark.parametrize("fault", [cover, stall])
+def test_suspended_pass_does_not_delay_the_next(
+    operator: Operator, fault: Callable[[Frames], Frames]
+) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(22, 1), fault(hand.walk_to(NEXT)), hand.hold(0.375))
+    assert operator.tags == [TAG, TAG, NEXT]

@@ -224,6 +224,8 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
         case Guide.CIRCLE:
             sentence = "Draw one oval around the cluster, and keep aiming at it."
             return Band(Tone.BUSY, "● CIRCLE", sentence, "● CIRCLE")
+        case Guide.SUSPENDED:
+            return Band(Tone.ASK, "! SHOW TAG", "The loop goes on when its tag is read.", "! TAG")
         case Guide.PRESS if state.camera is not CameraState.EXPOSING:
             return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
     return None
