@@ -192,6 +192,17 @@ class IncompleteFrameError(DeviceError):
     """A corrupted or incomplete frame was dropped. A retake may help."""
 
 
+class LatePhotoError(DeviceError):
+    """The moment that was chosen for a photo has passed, and the camera may point elsewhere."""
+
+    def __init__(
+        self,
+        message: str = "The computer is too busy to take the photos in time.",
+        hint: str = "Close other programs, or turn automatic photos off.",
+    ) -> None:
+        super().__init__(message, hint)
+
+
 class FlashError(DeviceError):
     """The image shows only daylight because the flash did not fire."""
 

@@ -7,6 +7,8 @@ from fieldcam.types import Calibration, Preview, RawPair, SideBySideFrame
 
 CAPTURE_TIMEOUT_S = 5.0
 """The timeout for a triggered pair."""
+MAX_PHOTO_DELAY_S = 0.75
+"""For how long after a preview its photo can be ordered. A hand can then be at another cluster."""
 
 
 class StereoCamera(Protocol):
@@ -31,10 +33,16 @@ class StereoCamera(Protocol):
         """Warnings about problems that do not prevent captures."""
         ...
 
-    def capture(self, deadline_s: float) -> RawPair | SideBySideFrame:
-        """Trigger once and return the pair. A corrupted or unlit pair is never returned.
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair | SideBySideFrame:
+        """Return one pair. A corrupted or unlit pair is never returned.
+
+        Args:
+            deadline_s: How long to wait for the pair.
+            at_s: The `time_s` of the preview that the pair should be nearest to. Without it, the
+                pair is exposed after this call.
 
         Raises:
+            LatePhotoError: If it is too late for a pair near `at_s`.
             CaptureTimeoutError: If no complete pair arrives within `deadline_s`.
             CameraUnpluggedError: If the camera is disconnected.
             DeviceError: If the pair is unusable.
@@ -42,9 +50,9 @@ class StereoCamera(Protocol):
         ...
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the current frame without flash, or None if there is none yet.
+        """Return the newest frame without flash, or None if that is damaged or missing.
 
-        This raises the same errors as `capture`, and uses no resources unless it is called.
+        It waits for one that it has not returned before, and raises the errors of `capture`.
         """
         ...
 

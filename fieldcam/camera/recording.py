@@ -118,7 +118,7 @@ class RecordedCamera:
         self._last = Preview(left, PREVIEW_STEP, None, (width // 2, height), time_s)
         return self._last
 
-    def capture(self, deadline_s: float) -> SideBySideFrame:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> SideBySideFrame:
         """Return the sharpest of the frames from the last preview to the next, as a file."""
         if (found := self._call(_read_photo)) is None:
             raise IncompleteFrameError("The video has not started yet.")

@@ -87,6 +87,8 @@ class RawPair:
     trigger_ordinal: int
     """The trigger count since the rig was opened, shared by both cameras."""
     simulated: bool = False
+    time_s: float | None = None
+    """The time of the exposure on the clock of the camera's previews, if it has any."""
 
     @property
     def serials(self) -> tuple[str, str] | None:
@@ -116,6 +118,11 @@ class SideBySideFrame:
     """The number of captures since the camera was opened."""
     simulated: bool = False
 
+    @property
+    def time_s(self) -> float:
+        """The time of the exposure on the clock of the camera's previews."""
+        return self.timestamp_ns / 1e9
+
     def to_pair(self, image: ImageU8) -> RawPair:
         """Return the two halves of `image`, the decoded `content`, with the frame's metadata."""
         left, right = split_frame(image, self.pixel_format)
@@ -138,7 +145,7 @@ class Preview:
     full_px: tuple[int, int]
     """The width and height of the full image, which select the calibration."""
     time_s: float = field(default_factory=monotonic)
-    """When it was taken, on a clock of the camera's choice. A recording has its own."""
+    """The time of its exposure on the monotonic clock. A recording has a clock of its own."""
 
 
 def split_frame(

@@ -184,7 +184,7 @@ class EndlessRow(RecordedCamera):
             return self.preview(deadline_s)
         return replace(found, time_s=found.time_s + self.laps * TAGS * PASS_S)
 
-    def capture(self, deadline_s: float) -> SideBySideFrame:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> SideBySideFrame:
         from support.recordings import shift_tag_ids
 
         frame = super().capture(deadline_s)

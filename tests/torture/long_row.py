@@ -19,7 +19,7 @@ SMALL_RESERVE = 1 << 16
 class QuickCamera(ScriptedCamera):
     """A camera that returns small, unique images."""
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         return raw_pair(secrets.randbits(64), SHAPE)
 
 

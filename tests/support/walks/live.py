@@ -66,7 +66,7 @@ class ScriptedCamera:
         self.opened += 1
         return self
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         if not self.plugged:
             raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         with self._taking:
@@ -220,6 +220,7 @@ class WalkHarness:
         another_day: Callable[[], DateChange | None] = lambda: None,
         find_gps: Callable[[], Source | None] = lambda: None,
     ) -> WalkState:
+        self.listener.drain()  # An earlier walk may have left its last state.
         self.live = LiveWalk(
             self.store,
             self.visit,

@@ -332,7 +332,7 @@ class BoardCamera:
     def calibration(self) -> Calibration | None:
         return None
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         self._taken += 1
         if self._taken == 3:
             raise CaptureTimeoutError("The camera gave no pair within 5 s.")

@@ -63,7 +63,7 @@ class ScriptedRig:
         self._outcomes = deque(outcomes)
         self.closed = False
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         assert deadline_s > 0
         outcome = self._outcomes.popleft()
         if isinstance(outcome, DeviceError):

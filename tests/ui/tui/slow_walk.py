@@ -21,7 +21,7 @@ class SlowCamera(ScriptedCamera):
         super().__init__()
         self._until = until
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         while not self._until.exists():
             sleep(0.01)
         return super().capture(deadline_s)

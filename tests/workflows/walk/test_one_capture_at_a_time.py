@@ -41,7 +41,7 @@ class SlowCamera(ScriptedCamera):
         self.begun, self.go_on = threading.Event(), threading.Event()
         self.go_on.set()
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         self.begun.set()
         assert self.go_on.wait(60)
         return super().capture(deadline_s)
