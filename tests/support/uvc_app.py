@@ -26,9 +26,9 @@ class App:
         return cls.camera.serials, cls.camera.notes
 
     @classmethod
-    def capture(cls) -> SideBySideFrame:
+    def capture(cls, at_s: float | None = None) -> SideBySideFrame:
         assert cls.camera is not None
-        frame = cls.camera.capture(60)
+        frame = cls.camera.capture(60, at_s)
         assert isinstance(frame, SideBySideFrame) and "cv2" not in sys.modules
         return frame
 

@@ -9,15 +9,14 @@ from time import monotonic
 from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
 
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
-from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, UvcDevice
+from fieldcam.camera.uvc.devices import UvcDevice
 from fieldcam.camera.uvc.v4l2 import Mode
 from fieldcam.errors import (
     CameraUnresponsiveError,
     CaptureTimeoutError,
     DeviceError,
-    IncompleteFrameError,
 )
-from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySideFrame
+from fieldcam.types import Calibration, PixelFormat, Preview, SideBySideFrame
 
 if TYPE_CHECKING:
     from fieldcam.camera.uvc.stream import Stream
@@ -44,24 +43,25 @@ class UvcCamera:
         self.notes = tuple(filter(None, [device.format_warning(mode)]))
         self._process = FunctionProcess()
         self._captures = 0
+        self._previewed_s = 0.0
         try:
             self._call(OPEN_TIMEOUT_S, _open, device, mode, max_exposure_us)
         except BaseException:
             self._process.close()
             raise
 
-    def capture(self, deadline_s: float) -> SideBySideFrame:
-        """Return the sharpest frame of a short burst that starts now."""
-        content, timestamp_s = self._call(deadline_s, _capture, monotonic())
+    def capture(self, deadline_s: float, at_s: float | None = None) -> SideBySideFrame:
+        """Return the sharpest frame around `at_s`, or else of a short burst that starts now."""
+        content, timestamp_s = self._call(deadline_s, _capture, at_s)
         self._captures += 1
         return self._make_frame(content, timestamp_s)
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the current frame, or None if its frames were incomplete."""
-        with suppress(IncompleteFrameError):
-            left = self._call(deadline_s, _preview, monotonic())
-            return Preview(left, PREVIEW_DOWNSAMPLE, None, self.mode.half_px)
-        return None
+        """Return the newest frame that was not returned yet, or None if those are damaged."""
+        preview = self._call(deadline_s, _preview, self._previewed_s)
+        if preview is not None:
+            self._previewed_s = preview.time_s
+        return preview
 
     def check_connected(self) -> None:
         """Raise CameraUnpluggedError if the camera was unplugged, even if it is back."""
@@ -120,12 +120,12 @@ def _open(device: UvcDevice, mode: Mode, max_exposure_us: float) -> None:
     _streams[:] = [Stream(device, mode, max_exposure_us)]
 
 
-def _capture(after_s: float) -> tuple[bytes, float]:
-    frame = _streams[0].capture(after_s)
+def _capture(at_s: float | None) -> tuple[bytes, float]:
+    frame = _streams[0].capture(monotonic()) if at_s is None else _streams[0].select(at_s)
     return frame.encode(), frame.timestamp_s
 
 
-def _preview(after_s: float) -> ImageU8:
+def _preview(after_s: float) -> Preview | None:
     return _streams[0].preview(after_s)
 
 

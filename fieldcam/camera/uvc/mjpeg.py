@@ -29,7 +29,7 @@ FILL_LEVEL, FILL_PX = 128, (4, 32)
 
 
 def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | None:
-    """Decode a JPEG of this width and height to gray at half size, or return None if incomplete."""
+    """Decode a JPEG of this width and height to RGB, or return None if it is incomplete."""
     try:
         if validate_image(content, "The frame").size_px != size_px:
             return None
@@ -37,16 +37,17 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
         return None
     content = _remove_header_padding(content)
     with _capture_stderr() as printed:
-        decoded = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_REDUCED_GRAYSCALE_2)
+        decoded = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_COLOR_RGB)
         warning = os.pread(printed, 1024, 0)
     if decoded is None:
         return None
-    gray = np.asarray(decoded, np.uint8)
+    image = np.asarray(decoded, np.uint8)
     if b"Corrupt JPEG" not in warning:
-        return gray
+        return image
     # Padding hides any later warning, but not the gray fill.
-    filled = cv2.erode((gray == FILL_LEVEL).astype(np.uint8), np.ones(FILL_PX, np.uint8))
-    return gray if _is_padding(warning, content) and not filled.any() else None
+    is_fill = image[::2, ::2, 1] == FILL_LEVEL
+    filled = cv2.erode(is_fill.astype(np.uint8), np.ones(FILL_PX, np.uint8))
+    return image if _is_padding(warning, content) and not filled.any() else None
 
 
 def _remove_header_padding(content: bytes) -> bytes:

@@ -1,20 +1,25 @@
 """Streaming from a UVC camera with OpenCV. This module runs in the camera's subprocess.
 
-The camera streams all the time. While nobody reads, the kernel keeps the oldest frames and drops
-newer ones, so the first frames after a pause show the previous cluster and must be discarded.
+A thread takes every frame from the kernel, and keeps the latest ones as they came. Only those that
+a preview or a photo needs are decoded and checked, so neither waits for the camera.
 """
 
 import errno
 import math
 import os
+import threading
+from collections import deque
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import lru_cache
+from itertools import islice
 from time import monotonic
 
 import cv2
 import numpy as np
 
+from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
 from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, USB3_HINT, UvcDevice, to_device_error
 from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
 from fieldcam.camera.uvc.v4l2 import MANUAL_EXPOSURE, Control, Mode, Node, open_node
@@ -22,15 +27,20 @@ from fieldcam.errors import (
     CameraRefusedError,
     CaptureTimeoutError,
     IncompleteFrameError,
+    LatePhotoError,
 )
 from fieldcam.storage.formats.images import measure_sharpness
 from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.storage.formats.seams import has_seam
-from fieldcam.types import ImageU8
+from fieldcam.types import ImageU8, Preview
 
 BUFFERS = 4
-BURST_FRAMES, BURST_S = 3, 0.06
-"""A burst ends after this many frames, or with the first that is this much later than the first."""
+BURST_FRAMES, BURST_S = 3, 0.1
+"""A photo is chosen from this many frames, which are within this time of its moment."""
+MAX_TIMESTAMP_AGE_S = 60.0
+"""An older timestamp is not from the monotonic clock."""
+DEFAULT_FPS = 30
+"""The rate for which frames are kept if a camera lists none."""
 MAX_BAD_FRAMES = 6
 FRAME_TIMEOUT_S = 3
 TARGET_LEVEL, LEVEL_TOLERANCE = 110.0, 1.35
@@ -46,17 +56,56 @@ EXPOSURE_UNIT_US = 100
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Frame:
-    """A complete frame."""
+    """A frame as the kernel delivered it, which may be damaged."""
 
     data: ImageU8
-    """The camera's bytes, (N,) for JPEG and (H, 2 W) for YUYV."""
+    """The camera's bytes, (N,) for JPEG and (H, 2 W) for YUYV. Empty if any are missing."""
     timestamp_s: float
-    center: ImageU8
-    """The (h, w) gray center of the first image, where the operator aims."""
+    """When it began, on the monotonic clock."""
+    number: int
+    """The count of frames before it."""
 
     def encode(self) -> bytes:
         """Return the camera's own bytes as a file: the JPEG itself, or a PGM of the YUYV bytes."""
         return self.data.tobytes() if self.data.ndim == 1 else encode_raw(self.data)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class DecodedFrame:
+    """What the driver needs to know about an undamaged frame."""
+
+    small: ImageU8
+    """The (h, w, 3) first image in RGB, reduced by `PREVIEW_DOWNSAMPLE`."""
+    level: float
+    """The mean gray level at the center of the first image, where the operator aims."""
+    sharpness: float
+    """The sharpness there."""
+
+
+@lru_cache(maxsize=BURST_FRAMES + 2)  # The frames around a photo were often previews.
+def decode_frame(frame: Frame, mode: Mode) -> DecodedFrame | None:
+    """Decode a frame of this mode, or return None if it is incomplete or torn."""
+    if not frame.data.size:
+        return None
+    width, height = mode.half_px
+    step = PREVIEW_DOWNSAMPLE
+    if mode.fourcc == "MJPG":
+        image = decode_complete_jpeg(frame.data.tobytes(), (mode.width_px, height))
+        if image is None:
+            return None
+        # At half size, the edges of JPEG's blocks look less like a seam.
+        gray = cv2.resize(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY), None, fx=0.5, fy=0.5)
+        rows = image[::step, :width]
+    else:
+        pixels = frame.data.reshape(height, -1, 2)
+        gray = cv2.extractChannel(pixels, 0)
+        rows = np.asarray(cv2.cvtColor(pixels[::step, :width], cv2.COLOR_YUV2RGB_YUYV), np.uint8)
+    if has_seam(np.asarray(gray, np.uint8)):  # A seam would even look sharp.
+        return None
+    top, left = gray.shape[0] // 4, gray.shape[1] // 8
+    center = np.asarray(gray[top : 3 * top, left : 3 * left], np.uint8)
+    small = np.ascontiguousarray(rows[:, ::step])
+    return DecodedFrame(small, cv2.mean(center)[0], measure_sharpness(center))
 
 
 class ExposureControl:
@@ -118,6 +167,15 @@ class Stream:
         self._device = device
         self._mode = mode
         self._exposure: ExposureControl | None = None
+        self._settled_number = 0
+        """The number of the first frame that has the present exposure."""
+        kept = max(math.ceil(MAX_PHOTO_DELAY_S * (mode.fps or DEFAULT_FPS)), BURST_FRAMES)
+        self._frames: deque[Frame] = deque(maxlen=kept)
+        self._error: Exception | None = None
+        """Why no more frames will arrive."""
+        self._arrived = threading.Condition()
+        """Guards the frames and the error."""
+        self._closing = threading.Event()
         with ExitStack() as stack:
             try:
                 self._node = stack.enter_context(open_node(device.node))
@@ -133,40 +191,56 @@ class Stream:
                 stack.callback(self._exposure.restore)
             self._grab()
             self._streaming = self._node.find_other_handle()
+            reader = threading.Thread(target=self._read, daemon=True)
+            reader.start()
+            stack.callback(reader.join)
+            stack.callback(self._closing.set)
             self.close = stack.pop_all().close
 
-    def capture(self, after_s: float) -> Frame:
-        """Return the sharpest frame of a burst that began after a `time.monotonic` time."""
-        frames = self._iter_frames(after_s)
-        burst = [next(frames)]
-        for _ in range(MAX_ADJUSTMENTS):
-            if not self._adjust_exposure(burst[0]):
-                break
-            for _ in range(SETTLING_FRAMES):
-                self._grab()
-            burst = [next(frames)]
-        with suppress(IncompleteFrameError):  # One good frame is enough.
-            while (
-                len(burst) < BURST_FRAMES and burst[-1].timestamp_s < burst[0].timestamp_s + BURST_S
-            ):
-                burst.append(next(frames))
-        return max(burst, key=lambda frame: measure_sharpness(frame.center))
+    def preview(self, after_s: float) -> Preview | None:
+        """Return the newest undamaged frame after a `time.monotonic` time, or None.
 
-    def preview(self, after_s: float) -> ImageU8:
-        """Return the small first image, in RGB, of a frame that began after that time.
-
-        This also adjusts the exposure.
+        This waits until any frame is that new, and also adjusts the exposure.
         """
-        frame = next(self._iter_frames(after_s))
-        self._adjust_exposure(frame)
-        width = self._mode.half_px[0]
-        step = PREVIEW_DOWNSAMPLE
-        if frame.data.ndim == 1:
-            image = np.asarray(cv2.imdecode(frame.data, cv2.IMREAD_COLOR_RGB))[::step, :width]
-        else:
-            rows = frame.data[::step, : 2 * width].reshape(-1, width, 2)
-            image = cv2.cvtColor(rows, cv2.COLOR_YUV2RGB_YUYV)
-        return np.ascontiguousarray(image[:, ::step], np.uint8)
+        for frame in islice(reversed(self._wait_for_frames(after_s)), BURST_FRAMES):
+            if (decoded := decode_frame(frame, self._mode)) is not None:
+                self._adjust_exposure(frame, decoded.level)
+                size_px = self._mode.half_px
+                return Preview(decoded.small, PREVIEW_DOWNSAMPLE, None, size_px, frame.timestamp_s)
+        return None
+
+    def select(self, at_s: float) -> Frame:
+        """Return the sharpest undamaged frame around a preview's time, without waiting for any.
+
+        Raises:
+            LatePhotoError: If the frames of that time are no longer kept.
+        """
+        with self._arrived:
+            near = [frame for frame in self._frames if abs(frame.timestamp_s - at_s) <= BURST_S]
+        near.sort(key=lambda frame: abs(frame.timestamp_s - at_s))
+        sharpness = {}
+        for frame in near[:BURST_FRAMES]:
+            if (decoded := decode_frame(frame, self._mode)) is not None:
+                sharpness[frame] = decoded.sharpness
+        if not sharpness:
+            raise LatePhotoError
+        return max(sharpness, key=sharpness.__getitem__)
+
+    def capture(self, after_s: float) -> Frame:
+        """Return the sharpest frame of a well-exposed burst after a `time.monotonic` time."""
+        frames = self._iter_settled_frames(after_s)
+        frame, decoded = next(frames)
+        for _ in range(MAX_ADJUSTMENTS):
+            if not self._adjust_exposure(frame, decoded.level):
+                break
+            frame, decoded = next(frames)
+        sharpness = {frame: decoded.sharpness}
+        ends_s = frame.timestamp_s + BURST_S
+        with suppress(IncompleteFrameError):  # One good frame is enough.
+            while len(sharpness) < BURST_FRAMES and frame.timestamp_s < ends_s:
+                frame, decoded = next(frames)
+                sharpness[frame] = decoded.sharpness
+        return max(sharpness, key=sharpness.__getitem__)
 
     def check_connected(self) -> None:
         """Raise if the camera is gone. OpenCV does not notice that, nor report why it fails."""
@@ -201,26 +275,66 @@ class Stream:
             self.check_connected()
             raise CameraRefusedError(message, USB3_HINT)
 
-    def _iter_frames(self, after_s: float) -> Iterator[Frame]:
-        """Yield the complete frames that began after a `time.monotonic` time."""
-        # Once the queue has been emptied, frames are new even if their timestamps are useless.
-        for _ in range(BUFFERS + 1):
-            if after_s <= (timestamp_s := self._grab()) <= monotonic():
-                break
-        else:
-            timestamp_s = self._grab()
+    def _wait_for_frames(self, after_s: float) -> list[Frame]:
+        """Return the kept frames that began after a time, oldest first, once there is one."""
+        with self._arrived:
+            while self._error is None:
+                if frames := [frame for frame in self._frames if frame.timestamp_s > after_s]:
+                    return frames
+                self._arrived.wait()  # The reader reports a silent camera.
+            raise self._error
+
+    def _iter_settled_frames(self, after_s: float) -> Iterator[tuple[Frame, DecodedFrame]]:
+        """Yield the undamaged frames that began after a time and have the present exposure."""
         bad = 0
         while bad < MAX_BAD_FRAMES:
-            is_valid = after_s <= timestamp_s <= monotonic()
-            if (frame := self._retrieve(timestamp_s if is_valid else monotonic())) is None:
+            frame = self._wait_for_frames(after_s)[0]
+            after_s = frame.timestamp_s
+            if frame.number < self._settled_number:
+                continue
+            if (decoded := decode_frame(frame, self._mode)) is None:
                 bad += 1
             else:
-                yield frame
-            timestamp_s = self._grab()
+                yield frame, decoded
         raise IncompleteFrameError(
             f"{self._device.name} sent {bad} incomplete or torn frames.",
             "Retake the photo. If this happens often, use a shorter cable and no hub.",
         )
+
+    def _adjust_exposure(self, frame: Frame, level: float) -> bool:
+        """Correct the exposure by a frame's gray level, and return whether it has changed."""
+        if self._exposure is None or frame.number < self._settled_number:
+            return False
+        try:
+            has_changed = self._exposure.adjust(level)
+        except OSError as error:
+            raise to_device_error(self._device.name, error) from error
+        if has_changed:
+            with self._arrived:  # The frame after the newest is already on its way.
+                self._settled_number = self._frames[-1].number + 2 + SETTLING_FRAMES
+        return has_changed
+
+    # The remaining methods run on the reader's thread, once the stream is open.
+
+    def _read(self) -> None:
+        """Keep each frame that arrives, until the stream is closed or fails."""
+        grabbed_s = deque([monotonic()], maxlen=BUFFERS + 1)
+        number = 0
+        try:
+            while not self._closing.is_set():
+                timestamp_s = self._grab()
+                data = self._retrieve(timestamp_s)
+                if not 0 <= monotonic() - timestamp_s < MAX_TIMESTAMP_AGE_S:
+                    timestamp_s = grabbed_s[0]  # It cannot have begun before its buffer was free.
+                grabbed_s.append(monotonic())
+                with self._arrived:
+                    self._frames.append(Frame(data, timestamp_s, number))
+                    self._arrived.notify_all()
+                number += 1
+        except Exception as error:  # The next request raises it.
+            with self._arrived:
+                self._error = error
+                self._arrived.notify_all()
 
     def _grab(self) -> float:
         """Wait for the next frame, and return the kernel's timestamp of it in seconds."""
@@ -231,37 +345,18 @@ class Stream:
             )
         return self._video.get(cv2.CAP_PROP_POS_MSEC) / 1000
 
-    def _retrieve(self, timestamp_s: float) -> Frame | None:
-        """Return the grabbed frame, or None if it is incomplete or torn."""
-        width, height = self._mode.width_px, self._mode.height_px
-        received = self._count_received_bytes()
+    def _retrieve(self, timestamp_s: float) -> ImageU8:
+        """Return the `data` of the grabbed frame, which has this timestamp from the kernel."""
+        is_jpeg = self._mode.fourcc == "MJPG"
+        received = None
+        if not is_jpeg and self._streaming is not None:
+            with suppress(OSError):  # OpenCV completes a short YUYV frame with old bytes.
+                received = self._streaming.query_frame_bytes(timestamp_s)
         is_retrieved, retrieved = self._video.retrieve()
-        if not is_retrieved:
-            return None
-        data: ImageU8 = np.asarray(retrieved, np.uint8).ravel()
-        if self._mode.fourcc == "MJPG":
-            gray = decode_complete_jpeg(data.tobytes(), (width, height))
-        elif data.size == 2 * width * height and received in (None, data.size):
-            data = data.reshape(height, -1)
-            gray = data[:, ::2]
-        else:
-            gray = None
-        if gray is None or has_seam(gray):  # A seam would even look sharp.
-            return None
-        rows, columns = gray.shape[0] // 4, gray.shape[1] // 8
-        center = np.ascontiguousarray(gray[rows : 3 * rows, columns : 3 * columns])
-        return Frame(data, timestamp_s, center)
-
-    def _count_received_bytes(self) -> int | None:
-        """Ask the kernel, because OpenCV completes a short YUYV frame with old bytes."""
-        with suppress(OSError):
-            if self._streaming is not None:
-                timestamp_s = self._video.get(cv2.CAP_PROP_POS_MSEC) / 1000
-                return self._streaming.query_frame_bytes(timestamp_s)
-        return None
-
-    def _adjust_exposure(self, frame: Frame) -> bool:
-        try:
-            return self._exposure is not None and self._exposure.adjust(cv2.mean(frame.center)[0])
-        except OSError as error:
-            raise to_device_error(self._device.name, error) from error
+        data: ImageU8 = np.asarray(retrieved if is_retrieved else (), np.uint8).ravel()
+        if is_jpeg:
+            return data
+        width, height = self._mode.width_px, self._mode.height_px
+        if data.size == 2 * width * height and received in (None, data.size):
+            return data.reshape(height, -1)
+        return np.empty(0, np.uint8)

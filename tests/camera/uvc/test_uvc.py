@@ -6,7 +6,8 @@ import sys
 from collections.abc import Callable, Iterator
 from itertools import cycle
 from pathlib import Path
-from time import sleep
+from threading import Event
+from time import monotonic, sleep
 
 import cv2
 import numpy as np
@@ -38,6 +39,7 @@ from fieldcam.errors import (
     CameraUnpluggedError,
     ExitCode,
     IncompleteFrameError,
+    LatePhotoError,
 )
 from fieldcam.storage.formats.images import decode_capture, decode_stored
 from fieldcam.storage.store.captures import load_raw
@@ -167,6 +169,48 @@ def test_exposure_adapts_within_its_limit_and_is_restored(
     assert (camera.controls[GAIN] > 0) == (light > 80)
     app.call(App.close)
     assert (camera.controls[EXPOSURE_MODE], camera.controls[GAIN]) == (AUTOMATIC, 0)
+
+
+def test_preview_is_the_newest_frame_with_the_time_of_its_exposure(
+    bus: VideoBus, app: FunctionProcess
+) -> None:
+    camera = bus.plug(Camera(JPEG, has_controls=False))
+    app.call(App.open)
+    first = app.call(App.preview)
+    camera.show(texture(160))
+    photo = app.call(App.capture)
+    second = app.call(App.preview)
+    assert first is not None and second is not None and second.left.mean() > 150
+    assert first.time_s < photo.time_s <= second.time_s < monotonic()
+    assert 60 * second.time_s == pytest.approx(round(60 * second.time_s), abs=1e-3)
+
+
+@BOTH_FORMATS
+def test_chosen_moment_gives_its_sharpest_intact_frame_without_a_new_one(
+    bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...]
+) -> None:
+    camera = bus.plug(Camera(formats, has_controls=False))
+    torn = np.roll(texture(), 100, axis=0)
+    # Opening takes the first. The others fill the kernel's buffers, so they are consecutive.
+    scenes = [texture(), torn, texture(blur_px=3), texture(blur_px=2)]
+    contents = [camera.encode(scene, formats[0]) for scene in scenes]
+    times_s: list[float] = []
+    has_stalled, may_go_on = Event(), Event()
+
+    def expose(time_s: float, sequence: int, mode: Format) -> bytes:
+        if len(times_s) == len(contents):
+            has_stalled.set()
+            may_go_on.wait()
+        times_s.append(time_s)
+        return contents[min(len(times_s), len(contents)) - 1]
+
+    camera.expose = expose  # type: ignore[method-assign]
+    app.call(App.open)
+    assert has_stalled.wait(60)
+    assert app.call(App.capture, times_s[2]).content.endswith(contents[3])
+    with pytest.raises(LatePhotoError):
+        app.call(App.capture, times_s[2] - 60)
+    may_go_on.set()
 
 
 def test_a_mode_that_was_not_really_set_is_an_error(bus: VideoBus, app: FunctionProcess) -> None:
