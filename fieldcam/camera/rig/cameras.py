@@ -131,6 +131,10 @@ class RigCamera:
                 if (sample := self._latch()) is not None:
                     self._samples.append(sample)
 
+    def discard_frames(self) -> None:
+        """Discard the frames that have arrived although nobody waited for them."""
+        self._stream.flush()
+
     @property
     def clock(self) -> DeviceClock | None:
         """The clock model, or None if the camera's clock cannot be latched."""

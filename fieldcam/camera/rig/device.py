@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import Enum, auto
 from logging.handlers import RotatingFileHandler
@@ -16,8 +16,15 @@ from typing import Self
 
 import numpy as np
 
+from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import FeatureSetting, adjust, plan_flash, plan_preview
+from fieldcam.camera.rig.features import (
+    FeatureSetting,
+    adjust,
+    plan_line_off,
+    plan_strobe,
+    plan_sync,
+)
 from fieldcam.camera.rig.monitors import IdleTimer, ShutterWatch, is_line_high
 from fieldcam.camera.rig.opening import OpenRig
 from fieldcam.camera.rig.pairing import FramePair, Side, SideFrame, to_raw_pair
@@ -31,6 +38,7 @@ from fieldcam.errors import (
     FeatureAccessError,
     FlashError,
     IncompleteFrameError,
+    LatePhotoError,
     MissingFeatureError,
 )
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
@@ -54,22 +62,27 @@ POWER_LOST_S = 0.25
 The margin allows `SLICE_S` for the other camera to give up, plus delays on a busy machine.
 """
 MAX_CAMERAS = 2
+MAX_MISSED_PREVIEWS = 2
+"""This many previews in a row may time out before the camera counts as lost."""
+_REFUSALS = MissingFeatureError, FeatureAccessError, CameraRefusedError
 log = logging.getLogger(__name__)
 LOGGER_NAME = "fieldcam.camera.rig"
 MAX_LOG_BYTES = 1 << 20
 
 
-def acquire_pair(rig: OpenRig, pool: Executor, ends_s: float) -> FramePair:
-    """Trigger, or wait for the trigger line, and return the resulting pair.
+def acquire_frames(
+    rig: OpenRig, cameras: Sequence[RigCamera], pool: Executor, deadline_s: float
+) -> list[Received]:
+    """Trigger, or wait for the trigger line, and return the frames of some of a rig's cameras.
 
-    `ends_s` is on the monotonic clock. No thread is still reading a stream when this returns. It
-    raises IncompleteFrameError, CaptureTimeoutError, CameraUnpluggedError or any other stream
-    error.
+    No thread is still reading a stream when this returns. It raises IncompleteFrameError,
+    CaptureTimeoutError after `deadline_s`, CameraUnpluggedError or any other stream error.
     """
     by_line = rig.settings.trigger != SOFTWARE
     if not by_line:
         # With a line trigger, a frame that has already arrived is the wanted one.
-        list(pool.map(RigCamera.clear, rig.cameras))
+        list(pool.map(RigCamera.clear, cameras))
+    ends_s = time.monotonic() + deadline_s
     canceled = Event()
     fired_ns = None if by_line else time.monotonic_ns()
 
@@ -82,7 +95,7 @@ def acquire_pair(rig: OpenRig, pool: Executor, ends_s: float) -> FramePair:
             canceled.set()
             raise
 
-    waiting = [pool.submit(receive, camera) for camera in rig.cameras]
+    waiting = [pool.submit(receive, camera) for camera in cameras]
     try:
         if not by_line:
             rig.leader.fire()
@@ -90,7 +103,12 @@ def acquire_pair(rig: OpenRig, pool: Executor, ends_s: float) -> FramePair:
     finally:
         canceled.set()
         wait(waiting)
-    pair = rig.pairing.pair(_collect_frames(waiting))
+    return _collect_frames(waiting)
+
+
+def acquire_pair(rig: OpenRig, pool: Executor, deadline_s: float) -> FramePair:
+    """Return both images of one exposure, or raise as `acquire_frames` does."""
+    pair = rig.pairing.pair(acquire_frames(rig, rig.cameras, pool, deadline_s))
     if pair is None:
         raise IncompleteFrameError(
             "The left and right images are from different flashes.", "Retake the photo."
@@ -187,6 +205,10 @@ class _PreviewState:
     per_us: float | None = None
     """The mean gray level that daylight gives per microsecond of exposure."""
     possible: bool = True
+    missed: int = 0
+    """The number of previews in a row that timed out."""
+    is_right_idle: bool = False
+    """Whether previews do not trigger the right camera."""
 
 
 class UsbStereoRig:
@@ -219,44 +241,46 @@ class UsbStereoRig:
         """None, because USB3 Vision cameras store no stereo calibration."""
         return None
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         """Fire the flash and return the pair, as described in `StereoCamera`.
 
         This can also raise IncompleteFrameError, FlashError and CameraPowerError.
         """
-        ends_s = time.monotonic() + deadline_s
         with self._lock:
             rig = self._wake()
-            self._set_lighting(rig, Lighting.FLASH)
-            ready_s = self._flashed_s + self._settings.flash_pause_s
-            time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
+            self._switch_to_flash(rig)
+            charging_s = self._flashed_s + self._settings.flash_pause_s - time.monotonic()
+            time.sleep(max(0.0, min(charging_s, deadline_s)))
+            if at_s is not None and time.monotonic() - at_s > MAX_PHOTO_DELAY_S:
+                raise LatePhotoError
             taken_at = datetime.now().astimezone()
-            pair = self._expose(rig, ends_s)
+            with self._exposing(rig):
+                pair = acquire_pair(rig, self._pool, deadline_s)
             self._check_flash(pair)
             self._triggers += 1
-            return to_raw_pair(pair, taken_at, self.serials, self._triggers)
+            raw = to_raw_pair(pair, taken_at, self.serials, self._triggers)
+            return replace(raw, time_s=_get_time_s(rig, pair.left))
 
     def preview(self, deadline_s: float) -> Preview | None:
         """Return a preview, or None if the flash cannot be disabled or a line is the trigger."""
         self._raise_thread_error()
-        ends_s = time.monotonic() + deadline_s
         with self._lock:
             rig = self._wake()
             if self._settings.trigger != SOFTWARE or not self._aiming.possible:
                 return None
             try:
-                self._set_lighting(rig, Lighting.DAY)
-            except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
+                self._switch_to_daylight(rig)
+            except _REFUSALS as error:
                 log.warning("no preview: %s", error.message)
                 self._aiming.possible = False
                 return None
-            with suppress(IncompleteFrameError):
-                pair = self._expose(rig, ends_s)
-                self._adjust_preview_exposure(rig, pair)
-                left, step = make_preview_image(pair.left.image, pair.left.pixel_format)
-                height, width = pair.left.image.shape[:2]
-                return Preview(left, step, self._flash_is_ready(rig), (width, height))
-            return None
+            if (frame := self._acquire_left(rig, deadline_s)) is None:
+                return None
+            self._adjust_preview_exposure(rig, frame)
+            small, step = make_preview_image(frame.image, frame.pixel_format)
+            height, width = frame.image.shape[:2]
+            is_ready = self._flash_is_ready(rig)
+            return Preview(small, step, is_ready, (width, height), _get_time_s(rig, frame))
 
     def check_connected(self) -> None:
         """Check that the cameras respond, unless they were released while idle."""
@@ -335,18 +359,54 @@ class UsbStereoRig:
         if watch is not None:
             watch.close()
 
-    def _set_lighting(self, rig: OpenRig, light: Lighting) -> None:
-        """Switch the cameras between flash capture and daylight preview settings."""
-        if light is self._light:
+    def _switch_to_daylight(self, rig: OpenRig) -> None:
+        """Disable the flash and, if possible, the right camera, and expose the left for longer."""
+        if self._light is Lighting.DAY:
             return
+        left = rig.cameras[0]
         features = rig.leader.features
-        if light is Lighting.DAY:
-            line = self._settings.strobe_line
-            exposure_us = self._aiming.exposure_us
-            adjust(features, plan_preview(features, line, exposure_us))
-        else:
-            adjust(features, plan_flash(self._settings))
-        self._light = light
+        adjust(features, plan_line_off(features, self._settings.strobe_line))
+        self._light = Lighting.DAY
+        adjust(left.features, [FeatureSetting("ExposureTime", self._aiming.exposure_us)])
+        self._aiming.is_right_idle = False
+        if len(rig.cameras) > 1 and rig.leader is left:
+            with suppress(*_REFUSALS):
+                adjust(features, plan_line_off(features, self._settings.sync_line))
+                self._aiming.is_right_idle = True
+
+    def _switch_to_flash(self, rig: OpenRig) -> None:
+        """Undo `_switch_to_daylight`."""
+        if self._light is Lighting.FLASH:
+            return
+        left, *others = rig.cameras
+        adjust(left.features, [FeatureSetting("ExposureTime", self._settings.exposure_us)])
+        adjust(rig.leader.features, plan_strobe(self._settings))
+        for right in others:
+            adjust(rig.leader.features, plan_sync(self._settings))
+            right.discard_frames()  # Switching its line may have triggered it.
+            rig.pairing.restart()  # Only the left camera has counted the previews.
+        self._light = Lighting.FLASH
+
+    def _acquire_left(self, rig: OpenRig, deadline_s: float) -> SideFrame | None:
+        """Expose the left image, and return None if it is damaged, or missing for a short time."""
+        left, *others = rig.cameras
+        try:
+            with self._exposing(rig):
+                if not others:  # One camera always sends both images.
+                    frame = acquire_pair(rig, self._pool, deadline_s).left
+                else:
+                    if not self._aiming.is_right_idle:
+                        others[0].discard_frames()
+                    ((frame,),) = acquire_frames(rig, [left], self._pool, deadline_s)
+        except IncompleteFrameError:
+            return None
+        except CaptureTimeoutError:
+            self._aiming.missed += 1
+            if self._aiming.missed > MAX_MISSED_PREVIEWS:
+                raise
+            return None
+        self._aiming.missed = 0
+        return frame
 
     def _flash_is_ready(self, rig: OpenRig) -> bool:
         """Return whether the flash has recharged, by its signal line or else by elapsed time."""
@@ -354,14 +414,15 @@ class UsbStereoRig:
             return is_line_high(rig.leader.features, self._settings.charged_line)
         return time.monotonic() - self._flashed_s >= self._settings.flash_pause_s
 
-    def _expose(self, rig: OpenRig, ends_s: float) -> FramePair:
-        """Trigger and receive one frame pair, logging and resetting the pairing on failure.
+    @contextmanager
+    def _exposing(self, rig: OpenRig) -> Iterator[None]:
+        """Note the time of any flash within the block, and log and reset the pairing on failure.
 
         A disconnection as the flash fires is reported as CameraPowerError.
         """
         fired_before_s = rig.leader.fired_s
         try:
-            return acquire_pair(rig, self._pool, ends_s)
+            yield
         except DeviceError as error:
             after_s = time.monotonic() - rig.leader.fired_s - self._settings.exposure_us / 1e6
             rig.pairing.restart()
@@ -388,15 +449,15 @@ class UsbStereoRig:
                 "Wait for it to charge, check its power and cable, and retake the photo.",
             )
 
-    def _adjust_preview_exposure(self, rig: OpenRig, pair: FramePair) -> None:
-        """Record the daylight level from a preview pair and adapt the preview exposure to it."""
-        mean = measure_brightness(pair.left.image)
+    def _adjust_preview_exposure(self, rig: OpenRig, left: SideFrame) -> None:
+        """Record the daylight level from a preview and adapt the preview exposure to it."""
+        mean = measure_brightness(left.image)
         before_us = self._aiming.exposure_us
         self._aiming.per_us = mean / before_us
         exposure_us = next_exposure_us(before_us, mean)
         if exposure_us != before_us:
             self._aiming.exposure_us = exposure_us
-            adjust(rig.leader.features, [FeatureSetting("ExposureTime", exposure_us)])
+            adjust(rig.cameras[0].features, [FeatureSetting("ExposureTime", exposure_us)])
 
     def _log_condition(self, occasion: str) -> None:
         """Log each camera's temperature, link errors and frame counts, labeled `occasion`."""
@@ -404,6 +465,11 @@ class UsbStereoRig:
             for camera in self._rig.cameras:
                 with suppress(DeviceError):
                     log.info("%s, camera %s: %s", occasion, camera.serial, camera.condition())
+
+
+def _get_time_s(rig: OpenRig, frame: SideFrame) -> float:
+    """Return the monotonic time of the last exposure, by its trigger if it has no timestamp."""
+    return rig.leader.fired_s if frame.host_time_ns is None else frame.host_time_ns / 1e9
 
 
 def _make_power_error() -> CameraPowerError:

@@ -155,19 +155,22 @@ def plan_setup(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     ]
 
 
-def plan_flash(settings: RigSettings) -> list[FeatureSetting]:
-    """Return the adjustments that make the leading camera fire the flash on each exposure."""
-    return [FeatureSetting("ExposureTime", settings.exposure_us), *_strobe(settings)]
+def plan_sync(settings: RigSettings) -> list[FeatureSetting]:
+    """Return the adjustments that make the leading camera trigger the other on each exposure."""
+    return [
+        _line_mode(settings.sync_line, "Output", Need.IF_PRESENT),
+        *_line_source(settings.sync_line, EXPOSURE_ACTIVE, Need.MUST),
+    ]
 
 
-def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[FeatureSetting]:
-    """Return the adjustments that disable the flash on `line` for previews.
+def plan_line_off(features: NodeMap, line: str) -> list[FeatureSetting]:
+    """Return the adjustments that disable an output, such as that of the flash for previews.
 
     The standard does not require a line source `Off`. The fallbacks are a user output held low, and
     then making the line an input.
 
     Raises:
-        FeatureAccessError: If the flash cannot be disabled.
+        FeatureAccessError: If the line cannot be disabled.
         MissingFeatureError: If the camera lacks a needed feature.
     """
     if not line:
@@ -178,15 +181,13 @@ def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[Featu
     sources = features.list_choices("LineSource") if features.is_available("LineSource") else ()
     low = next((source for source in sources if source.startswith(USER_OUTPUT)), None)
     if OFF in sources:
-        dark = [FeatureSetting("LineSource", OFF, selector, Need.MUST)]
-    elif low is not None and features.is_available("UserOutputValue"):
-        dark = [
+        return [FeatureSetting("LineSource", OFF, selector, Need.MUST)]
+    if low is not None and features.is_available("UserOutputValue"):
+        return [
             FeatureSetting("UserOutputValue", False, ("UserOutputSelector", low), Need.MUST),
             FeatureSetting("LineSource", low, selector, Need.MUST),
         ]
-    else:
-        dark = [_line_mode(line, "Input", Need.MUST)]
-    return [*dark, FeatureSetting("ExposureTime", exposure_us)]
+    return [_line_mode(line, "Input", Need.MUST)]
 
 
 def _image_format(settings: RigSettings) -> list[FeatureSetting]:
@@ -242,16 +243,13 @@ def _lines(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     """Return the I/O line adjustments for the flash and for synchronizing two cameras."""
     if role is CameraRole.FOLLOWER:
         return [_line_mode(settings.follower_line, "Input", Need.IF_PRESENT)]
-    found = [*_timer(settings), *_strobe(settings)]
+    found = [*_timer(settings), *plan_strobe(settings)]
     if role is CameraRole.LEADER:
-        found += [
-            _line_mode(settings.sync_line, "Output", Need.IF_PRESENT),
-            *_line_source(settings.sync_line, EXPOSURE_ACTIVE, Need.MUST),
-        ]
+        found += plan_sync(settings)
     return found
 
 
-def _strobe(settings: RigSettings) -> list[FeatureSetting]:
+def plan_strobe(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments that output the flash signal, if a strobe line is set."""
     line = settings.strobe_line
     if not line:

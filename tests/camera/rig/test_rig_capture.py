@@ -36,6 +36,7 @@ from fieldcam.errors import (
     DeviceError,
     FlashError,
     IncompleteFrameError,
+    LatePhotoError,
     UnsupportedCameraError,
     UsbMemoryError,
 )
@@ -477,6 +478,36 @@ def test_flash_is_off_during_preview(bench: Bench) -> None:
         assert bench.cameras[0].settings.chosen("LineSource", strobe) == "Off"
         rig.capture(DEADLINE_S)
         assert bench.cameras[0].settings.chosen("LineSource", strobe) == "ExposureActive"
+
+
+def test_preview_does_not_need_the_right_camera(bench: Bench) -> None:
+    with bench.opened() as rig:
+        rig.preview(DEADLINE_S)
+        bench.cameras[1].shutter.stop()
+        assert rig.preview(DEADLINE_S) is not None
+
+
+def test_left_camera_gives_bright_previews_although_the_right_one_leads(bench: Bench) -> None:
+    with bench.opened(QUICK + f'left = "{RIGHT_SERIAL}"\nright = "{LEFT_SERIAL}"\n') as rig:
+        *_, seen = (rig.preview(DEADLINE_S) for _ in range(4))
+        assert seen is not None and seen.left.mean() > 50
+        pair = rig.capture(DEADLINE_S)
+    assert np.array_equal(pair.right[:, DISPARITY:], pair.left[:, :-DISPARITY])
+
+
+def test_only_a_lasting_stall_of_the_previews_is_an_error(bench: Bench) -> None:
+    with bench.opened() as rig:
+        rig.preview(DEADLINE_S)
+        bench.cameras[0].shutter.stop()
+        assert [rig.preview(0.01), rig.preview(0.01)] == [None, None]
+        with pytest.raises(CaptureTimeoutError):
+            rig.preview(0.01)
+
+
+def test_flash_does_not_fire_long_after_the_chosen_preview(bench: Bench) -> None:
+    with bench.opened() as rig, pytest.raises(LatePhotoError):
+        rig.capture(DEADLINE_S, time.monotonic() - 2)
+    assert bench.emulated.head.flashes == 0
 
 
 def test_invalid_settings_are_rejected_before_opening(bench: Bench) -> None:

@@ -26,9 +26,9 @@ from fieldcam.camera.rig.features import (
     FeatureSetting,
     Need,
     adjust,
-    plan_flash,
-    plan_preview,
+    plan_line_off,
     plan_setup,
+    plan_strobe,
 )
 from fieldcam.camera.rig.opening import choose_cameras
 from fieldcam.camera.rig.pairing import check_layout, guess_layout
@@ -173,10 +173,10 @@ def test_flash_is_disabled_with_an_available_line_source() -> None:
     )
     for sources, extra, left, (mode, level) in cases:
         features, registers = line_features(*sources, extra=extra)
-        adjust(features, plan_preview(features, "Line1", 5000.0))
+        adjust(features, plan_line_off(features, "Line1"))
         assert features.read("LineSource") == left
         assert (registers.memory[0], registers.memory[8], registers.memory[12]) == (1, mode, level)
-        assert adjust(features, plan_flash(RigSettings())).warnings == []
+        assert adjust(features, plan_strobe(RigSettings())).warnings == []
         assert features.read("LineSource") == "ExposureActive"
         assert features.read("LineMode") == "Output"
 
@@ -187,7 +187,7 @@ def test_disabling_the_flash_changes_no_other_line() -> None:
         features, registers = line_features("ExposureActive", "Off")
         before = bytes(registers.memory)
         with pytest.raises(FeatureAccessError, match=phrase):
-            plan_preview(features, line, 5000.0)
+            plan_line_off(features, line)
         assert bytes(registers.memory) == before
 
 
