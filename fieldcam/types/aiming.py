@@ -43,13 +43,15 @@ class Guide(StrEnum):
     """A pass is under way."""
     SUSPENDED = "suspended"
     """A pass waits, because it is not known whether the camera still points at its cluster."""
+    SAVING = "saving"
+    """A pass waits, because its last photo is still not on the disk."""
     PRESS = "press"
     """The aim is good, but the photo will not be taken automatically."""
 
     @property
     def is_during_pass(self) -> bool:
         """Whether more views of a pass are to come."""
-        return self in (Guide.CIRCLE, Guide.SUSPENDED)
+        return self in (Guide.CIRCLE, Guide.SUSPENDED, Guide.SAVING)
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +117,7 @@ class RingSource:
     """The fruitlets of a list in its last view, from which their live rings start."""
 
     time_s: float
-    """The time of the preview at which that view was taken."""
+    """The time of that view's exposure, on the clock of the previews."""
     fruitlets: tuple[RingFruitlet, ...]
 
     @classmethod

@@ -4,8 +4,8 @@
 with orders. A live walk and the import of a video both drive it. Its rules are:
 
 - Each `TakePhoto` gets exactly one outcome, and no other photo is ordered until then.
-- Each `TakePreview` gets exactly one preview, which may be None. A lost camera keeps the order
-  until it is back, so there is no flag to forget.
+- Previews stream at the last `Pace`, also while a photo is being saved. A view therefore counts
+  where it was ordered, and its pass is reported as ended only after its outcome.
 - A pass keeps its tag. Only its end lets the machine follow another.
 """
 
@@ -24,8 +24,10 @@ SWITCH_S = 1.0
 """How long to aim at a cluster that needs no pass, in order to go there."""
 MAX_PASSES, MAX_FAILURES = 2, 2
 """The complete passes of one stay, and the failed photos in a row, before the operator must ask."""
+SLOW_SAVE_S = 1.0
+"""If a photo is not saved after this long, the operator is asked to wait."""
 MAX_MISSED_PREVIEWS = 32
-"""After this many previews without a frame, or about four seconds, the camera may point anywhere."""
+"""After this many previews without a frame, about 4 s, the camera may point anywhere."""
 
 
 class PhotoRole(Enum):
@@ -38,9 +40,13 @@ class PhotoRole(Enum):
     """It was taken without a live view, or after the operator came back to an unknown scan."""
 
 
-@dataclass(frozen=True, slots=True)
-class TakePreview:
-    """Get one preview from the camera and analyze it."""
+class Pace(Enum):
+    """The order to stream previews at some rate from now on."""
+
+    OFF = auto()
+    SLOW = auto()
+    """The operator awaits a list, which needs the cores more than the live picture does."""
+    FULL = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,8 +54,13 @@ class TakePhoto:
     """Take and save a photo of a cluster, which is the current one."""
 
     tag_id: int | None
-    is_followed: bool = False
-    """Whether the live preview has followed the cluster since it last read the tag."""
+    at_s: float | None = None
+    """The time of the preview that was chosen, or None if the operator pressed the shutter."""
+
+    @property
+    def is_followed(self) -> bool:
+        """Whether the live preview has followed the cluster since it last read the tag."""
+        return self.at_s is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,11 +86,11 @@ class PassEnded:
     is_complete: bool
 
 
-Order = TakePreview | TakePhoto | MoveTo | PassStarted | PassEnded
+Order = Pace | TakePhoto | MoveTo | PassStarted | PassEnded
 
 
 class CaptureMachine:
-    """The state machine of the camera and the hands-free walk, for use by one thread."""
+    """The state machine of the camera and the hands-free walk, for one thread at a time."""
 
     def __init__(self, route: WalkRoute) -> None:
         self._orders: list[Order] = []
@@ -106,6 +117,9 @@ class CaptureMachine:
         """Whether the operator pressed the shutter, and that photo is not ordered yet."""
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
+        self._photo_orbit: Orbit | None = None
+        self._photo_pass: ViewSelector | None = None
+        """The orbit and the pass of that photo, if any. They may end before it is saved."""
         self._failures = 0
         """The number of photos in a row that failed."""
 
@@ -114,8 +128,8 @@ class CaptureMachine:
         """Whether the live preview is on."""
         self._is_automatic = False
         """Whether photos are taken without a press once the aim is good."""
-        self._is_awaiting_preview = False
-        """Whether a preview was ordered and has not arrived yet."""
+        self._pace = Pace.OFF
+        """The last one that was ordered."""
         self._has_tag_poses = False
         """Whether previews arrive with a calibration, so that tags have poses."""
         self._missed_previews = 0
@@ -150,11 +164,6 @@ class CaptureMachine:
     def camera(self) -> CameraState:
         """The camera's state, which is EXPOSING from a press or an order until the outcome."""
         return CameraState.EXPOSING if self.in_flight or self._is_pressed else self._camera
-
-    @property
-    def is_live(self) -> bool:
-        """Whether the live preview is on."""
-        return self._is_live
 
     @property
     def passing(self) -> int | None:
@@ -202,7 +211,7 @@ class CaptureMachine:
         return self._has_just_finished and not self._has_tag_poses
 
     @property
-    def is_waiting_for_list(self) -> bool:
+    def _is_waiting_for_list(self) -> bool:
         """Whether the operator awaits a scan's results, and so has no use for the live picture.
 
         The wait ends when the camera moves at that cluster, or has left it and sees any tag.
@@ -237,17 +246,19 @@ class CaptureMachine:
     def pop_orders(self) -> Iterator[Order]:
         """Yield and remove the queued orders, including any that are added while they are run.
 
-        A waiting press becomes a photo once the camera is free. While the live preview is on, the
-        next preview is ordered once the last has arrived and no other order is left.
+        A waiting press becomes a photo once the camera is free.
         """
         while True:
             is_camera_free = self._camera is CameraState.READY and self.in_flight is None
             if self._is_pressed and is_camera_free:
                 self._is_pressed = False
                 self._order_photo(TakePhoto(self._tag_id))
-            if not self._orders and self._is_live and not self._is_awaiting_preview:
-                self._is_awaiting_preview = True
-                self._orders.append(TakePreview())
+            pace = Pace.OFF
+            if self._is_live:
+                pace = Pace.SLOW if self._is_waiting_for_list else Pace.FULL
+            if pace is not self._pace:
+                self._pace = pace
+                self._orders.append(pace)
             if not self._orders:
                 return
             yield self._orders.pop(0)
@@ -354,39 +365,47 @@ class CaptureMachine:
         A saved photo is a view of the pass under way, which it may start or complete, or else an
         extra view. `MAX_FAILURES` failed photos in a row end the pass.
         """
-        photo = self.in_flight
+        assert self.in_flight is not None
+        self._failures = 0 if is_saved else self._failures + 1
+        if is_saved:
+            self._count_photo(self.in_flight)
+        self.release_photo()
+        is_full = self._pass is not None and self._pass.is_full
+        if is_full or self._failures >= MAX_FAILURES:
+            self._end_pass()
+
+    def release_photo(self) -> None:
+        """Forget the photo in flight. By itself, this is the outcome of one that came too late."""
+        if self._photo_pass is not None and self._photo_pass is not self._pass:
+            self._report_end(self._photo_pass)
         self.in_flight = None
-        assert photo is not None
-        if not is_saved:
-            self._failures += 1
-            if self._failures >= MAX_FAILURES:
-                self._end_pass()
-            return
-        self._failures = 0
+        self._photo_orbit = None
+        self._photo_pass = None
+
+    def _count_photo(self, photo: TakePhoto) -> None:
+        """Count the saved photo in flight as a view of its pass, or as an extra view."""
         if photo.tag_id == self._tag_id:
             self.is_at_cluster = True
-        if not photo.is_followed and photo.tag_id == self._tag_id:
-            self._has_tried = True
-        is_of_circled_cluster = False
-        if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
-            is_of_circled_cluster = True
-            self._orbit.record_photo()
-        if self._pass is not None and self.passing == photo.tag_id:
-            self._pass.record_view()
-            if self._pass.views == 1:
+            self._has_tried |= not photo.is_followed
+        if self._photo_pass is None and photo.tag_id is not None:
+            self._analyzing |= {photo.tag_id}  # A preview may arrive before the walk says so.
+        if self._photo_orbit is None:
+            return
+        self._photo_orbit.record_photo()
+        if self._photo_pass is not None:
+            self._photo_pass.record_view()
+            if self._photo_pass.views == 1:
                 self._extra_views_by_tag[photo.tag_id] = 0
-                self._orders.append(PassStarted(self._pass.orbit.tag_id))
-            if self._pass.is_full:
-                self._end_pass()
-        elif is_of_circled_cluster:
-            if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra view.
-                self._extra_views_by_tag[photo.tag_id] += 1
-            self._extra_view = None
+                self._orders.append(PassStarted(self._photo_orbit.tag_id))
+            return
+        if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra view.
+            self._extra_views_by_tag[photo.tag_id] += 1
+        self._extra_view = None
 
     def on_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
     ) -> Cue | None:
-        """Act on the preview that was ordered: follow the camera, and order a photo if one is due.
+        """Act on the next preview: follow the camera, and order a photo if one is due.
 
         Args:
             seen: The tags and the motion in the frame, or None if the camera had no frame.
@@ -396,11 +415,11 @@ class CaptureMachine:
         Returns:
             The guidance to show with the frame, or None if there is no frame or the preview is off.
         """
-        self._is_awaiting_preview = False
         self._missed_previews = self._missed_previews + 1 if seen is None else 0
         if self._missed_previews >= MAX_MISSED_PREVIEWS:
             self._lose_sight()
-        if seen is None or not self._is_live:
+        # A frame may still have been in the analysis when its camera was lost.
+        if seen is None or not self._is_live or self._camera is CameraState.LOST:
             return None
         self._follow_camera(seen, time_s)
         can_fire = flash_ready is not False and self.camera is CameraState.READY
@@ -411,13 +430,26 @@ class CaptureMachine:
             guide = self._steer(seen, can_fire)
         if self._pass is not None:
             self._fire(self._pass.orbit, can_fire and self._pass.is_view_due)
-            guide = Guide.CIRCLE if self._pass.views else Guide.HOLD
-            if self._pass.orbit.is_suspended and self._pass.orbit.has_stopped:
-                guide = Guide.SUSPENDED  # A shorter loss would only make the band flicker.
+            guide = self._guide_pass(self._pass)
             coverage = self._pass.orbit.describe()
         elif self._extra_view is not None:
             coverage = self._extra_view.orbit.describe(self._extra_view.wanted_deg)
         return Cue(seen, guide, coverage)
+
+    def _guide_pass(self, selector: ViewSelector) -> Guide:
+        """Return the guidance during a pass."""
+        if self._is_saving_slowly:
+            return Guide.SAVING
+        if selector.orbit.is_suspended and selector.orbit.has_stopped:
+            return Guide.SUSPENDED  # A shorter loss would only make the band flicker.
+        return Guide.CIRCLE if selector.views else Guide.HOLD
+
+    @property
+    def _is_saving_slowly(self) -> bool:
+        """Whether an automatic photo has been in flight for `SLOW_SAVE_S`."""
+        if self.in_flight is None or self.in_flight.at_s is None:
+            return False
+        return self._aim.time_s - self.in_flight.at_s > SLOW_SAVE_S
 
     def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
         """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""
@@ -427,6 +459,8 @@ class CaptureMachine:
             self._orbit.advance(self._aim)
         if self._pass is not None:
             self._pass.advance()
+            if self._is_saving_slowly:
+                self._pass.orbit.restart_pause()
             if self._pass.has_ended and self.in_flight is None:
                 self._end_pass()
         if self._pass is None and self._orbit is not None and self._orbit.has_left:
@@ -593,17 +627,28 @@ class CaptureMachine:
     def _fire(self, orbit: Orbit, is_due: bool) -> None:
         """Order a photo of the orbit's cluster if `is_due`, the aim is on it and it is sharp."""
         if is_due and orbit.is_on_target and self._aim.is_sharp:
-            self._order_photo(TakePhoto(orbit.tag_id, is_followed=True))
+            self._order_photo(TakePhoto(orbit.tag_id, self._aim.time_s))
 
     def _order_photo(self, photo: TakePhoto) -> None:
         self.in_flight = photo
         self._orders.append(photo)
+        if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
+            self._photo_orbit = self._orbit
+            self._orbit.on_photo_ordered()
+            self._photo_pass = self._pass
+            if self._pass is not None:
+                self._pass.on_photo_ordered()
 
     def _end_pass(self) -> None:
-        """End any pass that is under way, and report it if it has a view."""
+        """End any pass that is under way, and report it unless one of its photos is in flight."""
         ended = self._pass
         self._pass = None
-        if ended is None or not ended.views:
+        if ended is not None and ended is not self._photo_pass:
+            self._report_end(ended)
+
+    def _report_end(self, ended: ViewSelector) -> None:
+        """Count and report a pass that has ended, if it has a view."""
+        if not ended.views:
             return
         tag_id = ended.orbit.tag_id
         if ended.is_complete:

@@ -300,6 +300,9 @@ class Orbit:
         """Whether the camera has left the cluster, or has not been known to be there for long."""
         self._has_rival = False
         """Whether the last tag that the camera was seen to point at is another one."""
+        self._pan_since_order = np.zeros(2)
+        self._ordered_deg: Direction = (0.0, 0.0)
+        """The direction in which the last photo was ordered."""
         self.restart()
 
     def restart(self) -> None:
@@ -312,10 +315,19 @@ class Orbit:
         self._moved_s = self.time_s
         """When the camera last completed a move of `STOP_DEG`."""
 
+    def restart_pause(self) -> None:
+        """Forget for how long the camera has stopped, because the operator was asked to."""
+        self._moved_s = self.time_s
+
+    def on_photo_ordered(self) -> None:
+        """Remember the camera's place, from which it moves on while the photo is being saved."""
+        self._ordered_deg = self.direction_deg
+        self._pan_since_order = np.zeros(2)
+
     def record_photo(self) -> None:
-        """Record a view from the present direction, and measure later pans from its aim."""
-        self.views_deg.append(self.direction_deg)
-        self._pan = np.zeros(2)
+        """Record a view where the last photo was ordered, and measure later pans from its aim."""
+        self.views_deg.append(self._ordered_deg)
+        self._pan = self._pan_since_order
 
     def advance(self, aim: Aim) -> None:
         """Update the camera's direction, whether it is on target, and when it last moved.
@@ -330,6 +342,7 @@ class Orbit:
         self._tag = tag
         self.time_s = aim.time_s
         self._pan = self._pan + aim.pan
+        self._pan_since_order = self._pan_since_order + aim.pan
         if (aimed := aim.seen.aimed or tag) is not None:
             self._has_rival = aimed.id != self.tag_id
         if aim.time_s - self._near_s > SUSPENDED_S:
@@ -419,6 +432,8 @@ class ViewSelector:
         """The length of the path up to the camera."""
         self._viewed_deg = 0.0
         """The length of the path up to the last view."""
+        self._ordered_deg = 0.0
+        """The length of the path up to the last photo that was ordered."""
         self._reach_deg = 0.0
         """The estimated half width of the loop, from the farthest that the path has reached."""
         self._begun_s = math.inf
@@ -440,9 +455,13 @@ class ViewSelector:
         if math.hypot(*here_deg) >= MIN_STEP_DEG:
             self._begun_s = min(self._begun_s, self.orbit.time_s)
 
+    def on_photo_ordered(self) -> None:
+        """Remember the path's length, which grows while the photo is being saved."""
+        self._ordered_deg = self._length_deg
+
     def record_view(self) -> None:
         """Record the path length at the view just saved, from which the next one is spaced."""
-        self._viewed_deg = self._length_deg
+        self._viewed_deg = self._ordered_deg
 
     @property
     def views(self) -> int:

@@ -55,8 +55,7 @@ class RecordedVisit:
         camera = partial(RecordedCamera, self.video, self.started_at, playback, simulated=True)
         stored = store_fixed_calibration(store, CALIBRATION)
         analysis = WorkerConfig(CALIBRATION, data=networks)
-        # A video sets its own frame rate.
-        return WalkConfig(camera, analysis, calibration=stored, frame_s=0.0)
+        return WalkConfig(camera, analysis, calibration=stored, frame_s=None)
 
 
 VISITS = tuple(map(RecordedVisit, DAYS))

@@ -19,7 +19,6 @@ from fieldcam.camera.autocapture.machine import (
     PassEnded,
     PhotoRole,
     TakePhoto,
-    TakePreview,
 )
 from fieldcam.camera.recording import (
     CRASHES,
@@ -261,28 +260,22 @@ class _StereoPlayback:
         machine = CaptureMachine(self._reader.route)
         machine.on_camera_changed(is_ready=True)
         machine.set_live(True)
-        next(machine.pop_orders())  # It asks for its first preview.
         return machine
 
     def _execute(
         self, machine: CaptureMachine, camera: RecordedCamera, video: Video, contents: VideoContents
     ) -> None:
-        """Carry out the machine's orders, until it asks for the next preview."""
+        """Carry out the machine's orders after a preview."""
         route = self._reader.route
         for order in machine.pop_orders():
             match order:
-                case TakePreview():
-                    if machine.subject != self._tag_id:
-                        machine.on_walk_changed(route, self._tag_id, FruitletList(), frozenset())
-                    return
                 case TakePhoto(int(tag_id)):
                     if machine.role is PhotoRole.STARTS_PASS:
                         self._passes = contents.passes
                         self._passes.append(FoundPass(tag_id, (), is_complete=False))
                     frame = camera.capture(0)
                     name = self._reader.cache.save(frame.content, frame.suffix)
-                    time_s = frame.timestamp_ns / 1e9
-                    shot = Shot(name, name, frame.pixel_format, video.sha256, time_s)
+                    shot = Shot(name, name, frame.pixel_format, video.sha256, frame.time_s)
                     last = self._passes.pop()
                     machine.on_photo_finished(is_saved=True)
                     # The video may end before the pass does. A photo ends only a full pass.
@@ -295,6 +288,8 @@ class _StereoPlayback:
                 case PassEnded(tag_id, is_complete=True):
                     # A recording gets no feedback, so take no more views of this cluster.
                     machine.on_walk_changed(route, tag_id, FruitletList(), frozenset([tag_id]))
+        if machine.subject != self._tag_id:
+            machine.on_walk_changed(route, self._tag_id, FruitletList(), frozenset())
 
 
 def _is_continuous(before: PreviewResult, seen: PreviewResult) -> bool:

@@ -1,10 +1,9 @@
 """The live walk, which any screen or test can drive, and its assembly from a camera and a worker.
 
-The camera thread takes previews and saves captures (`Shutter`), and the walk's thread handles
-everything else, so neither a slow exposure nor a slow analysis delays a decision. The walk tells
-its `CaptureMachine` what has happened, and carries out the orders. Commands return immediately.
-Their outcomes go to one listener, which is called from the walk's threads and must only forward
-them.
+The `CaptureLoop` follows the camera and saves its photos, and the walk's thread handles everything
+else: the loop's events, the results of the analysis, and the operator's commands. Commands return
+immediately. Their outcomes go to one listener, which is called from the walk's threads and must
+only forward them.
 """
 
 import threading
@@ -20,12 +19,8 @@ from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.autocapture.machine import (
     CaptureMachine,
     MoveTo,
-    Order,
     PassEnded,
-    PassStarted,
     PhotoRole,
-    TakePhoto,
-    TakePreview,
 )
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
@@ -48,8 +43,7 @@ from fieldcam.season.commands.scan_progress import end_pass
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.store.store import Store
-from fieldcam.types import EntryId, Preview, WalkRoute, cluster_name
-from fieldcam.types.aiming import PreviewResult, RingSource
+from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
 from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
@@ -62,31 +56,24 @@ from fieldcam.workflows.walk.background import (
     BackgroundVerifier,
     GpsTracker,
 )
+from fieldcam.workflows.walk.capture import CaptureEvent, CaptureLoop, PhotoOrdered
 from fieldcam.workflows.walk.messages import Listener
 from fieldcam.workflows.walk.previews import FRAME_S, PreviewFeed
 from fieldcam.workflows.walk.results import AnalysisQueue, AnalysisWorker
 from fieldcam.workflows.walk.setup import WalkSetup
-from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
+from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S, Shutter
 
 _Params = ParamSpec("_Params")
-MAX_WAITING_VIEWS = 2
-"""With more views awaiting analysis, the preview drops every other frame."""
 
 
 def _same_day() -> None:
     """Report no date change, for visits whose date does not follow the clock."""
 
 
-@dataclass(frozen=True, slots=True)
-class _AnalyzedPreview:
-    """A preview frame with its detected tags and motion, or None twice without a frame."""
-
-    preview: Preview | None
-    seen: PreviewResult | None
-
-
-_Task = Callable[[], None] | _AnalyzedPreview | threading.Event
+_Task = Callable[[], None] | threading.Event
 """Work for the walk's thread. An event is set when the thread gets to it."""
+_Request = Callable[[CaptureMachine], str | None]
+"""An operator's request. It returns a status message, or None or "" if it has none."""
 
 
 class LiveWalk:
@@ -104,7 +91,7 @@ class LiveWalk:
         another_day: Callable[[], DateChange | None] = _same_day,
         find_gps: Callable[[], Source | None] = lambda: None,
         previews: PreviewAnalyzer | None = None,
-        frame_s: float = FRAME_S,
+        frame_s: float | None = FRAME_S,
     ) -> None:
         """Start the walk's threads.
 
@@ -120,7 +107,7 @@ class LiveWalk:
             another_day: Is called before each capture, and returns any change of the date.
             find_gps: Is polled until it finds a GPS receiver.
             previews: The analyzer of the live preview, or None to start a default one.
-            frame_s: The shortest time between two preview frames.
+            frame_s: The time between previews, or None for a recording that waits for the walk.
         """
         self._store = store
         self._notify = listener
@@ -128,22 +115,13 @@ class LiveWalk:
         self._visit = OpenVisit(store, visit)
         self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
         """The tasks for the walk's thread. None stops that thread."""
-        self._machine = CaptureMachine(WalkRoute())  # Loading the route may take a while.
         self._role = PhotoRole.SINGLE
         """The role of the latest photo."""
         self._first_view: EntryId = ""
         """The first capture of the latest pass."""
-        self._is_stale = False
-        """Whether a task has run since the state was last published."""
         self._camera_error = ""
         """Why the camera was last lost, or an empty string if it never was."""
         self._camera_notes: tuple[str, ...] = ()
-        self._frame_s: float | None = None
-        """The time of the last live frame, on the camera's clock."""
-        self._fired_s: float | None = None
-        """What that time was when the latest photo was ordered."""
-        self._view_times_s: dict[EntryId, float] = {}
-        """The same for each photo since the latest pass began."""
         self._season_in_tables: object = None
         """The season for which the tables were last updated."""
 
@@ -162,24 +140,19 @@ class LiveWalk:
         self._inbox.put(partial(self._results.submit_pending, again=False))
 
         # The services that run alongside the walk.
-        self._previews = PreviewFeed(listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._tables = BackgroundTables(store, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
 
-        # The camera thread, which reports through the inbox.
-        callbacks = ShutterCallbacks(
-            camera=lambda message: self._inbox.put(partial(self._handle_camera_message, message)),
-            outcome=lambda message: self._inbox.put(partial(self._handle_outcome, message)),
-            preview=lambda *answer: self._inbox.put(_AnalyzedPreview(*answer)),
-            pressed=self.shoot,
-        )
-        previews = self._preview_analyzer = previews or PreviewProcess(WorkerConfig(None))
+        # The camera, whose events wake the walk's thread.
         position = self._gps.get_position
-        self._shutter = Shutter(
-            store, visit, open_camera, previews, callbacks, deadline_s, calibration, position
-        )
+        shutter = Shutter(store, visit, open_camera, deadline_s, calibration, position)
+        analyzer = previews or PreviewProcess(WorkerConfig(None))
+        count_waiting = partial(len, self._results.in_progress)
+        feed = PreviewFeed(analyzer, listener, count_waiting, calibration, frame_s)
+        self._capture = CaptureLoop(shutter, feed, another_day, refresh)
+        self._capture.start(on_press=self.shoot)
 
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
@@ -205,20 +178,18 @@ class LiveWalk:
             is_automatic: Whether to take photos automatically once the aim is good. If false, the
                 walk only guides the aim, and the operator presses the shutter.
         """
-        self._submit(partial(self._machine.set_live, is_on, is_automatic))
-        if not is_on:
-            self._submit(self._previews.wake)
+        self._submit(lambda machine: machine.set_live(is_on, is_automatic))
 
     def measure_at(
         self, capture: EntryId, at_px: PointPx | SpanPx, pick: Pick | None = None
     ) -> None:
         """Measure a fruit in a photo by hand, as in `Walk.measure_at`."""
-        self._submit(partial(self._results.measure_at, capture, at_px, pick))
+        self._submit(lambda _: self._results.measure_at(capture, at_px, pick))
 
     def restart_analysis(self) -> None:
         """Restart a stopped worker and analyze the pending captures."""
 
-        def restart() -> str:
+        def restart(_: CaptureMachine) -> str:
             self._analysis.restart()
             self._results.submit_pending(again=True)
             return "The analysis was restarted."
@@ -227,20 +198,19 @@ class LiveWalk:
 
     def start_sync(self, target: str = "") -> None:
         """Push the data in the background to the remote `target`, or to all known ones if empty."""
-        self._submit(partial(self._sync.start, target))
+        self._submit(lambda _: self._sync.start(target))
 
     def refresh(self) -> None:
         """Publish the state again, for example because another process wrote to the store."""
         self._inbox.put(lambda: None)  # The walk's thread publishes after any task.
 
-    def _submit(self, task: Callable[[], str | None]) -> None:
-        """Queue an operator's request, which returns a status message or None."""
+    def _submit(self, task: _Request) -> None:
         self._inbox.put(partial(self._run_request, task))
 
     @property
     def is_responsive(self) -> bool:
-        """Whether both threads are alive and the worker responds or is shown as stopped."""
-        return self._thread.is_alive() and self._shutter.is_alive and self._analysis.is_responsive
+        """Whether all threads are alive and the worker responds or is shown as stopped."""
+        return self._thread.is_alive() and self._capture.is_alive and self._analysis.is_responsive
 
     def close(self) -> None:
         """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
@@ -248,33 +218,36 @@ class LiveWalk:
         self._sync.close()
         # A press must reach the camera thread before that thread is stopped.
         caught_up = threading.Event()
-        if self._machine.passing is not None:  # Its end must be recorded.
-            self._inbox.put(partial(self._machine.set_live, False))
         self._inbox.put(caught_up)
         if self._thread.is_alive():
             caught_up.wait(CLOSE_TIMEOUT_S)
-        self._shutter.close()
+        self._capture.close()
         self._analysis.close()
         self._inbox.put(None)
         self._thread.join()
         self._tables.close()
         self._gps.close()
 
-    def _run_request(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
+    def _run_request(self, task: _Request, confirmed: bool = False) -> None:
         """Run an operator's request and report its outcome, refusal or need for confirmation.
 
-        `task` returns a status message, or None or "" if it has none. If it needs confirmation, the
-        listener gets a callback that runs it again with `confirmed` set.
+        If it needs confirmation, the listener gets a callback that runs it again with `confirmed`
+        set.
         """
-        # Commands read these conditions from the visit. A photo of another cluster blocks none.
-        photo = self._machine.in_flight
         visit = self._visit
-        is_of_other_cluster = photo is not None and photo.tag_id != visit.now.tag_id
-        visit.is_exposing = self._machine.camera is CameraState.EXPOSING and not is_of_other_cluster
-        visit.is_confirmed = confirmed
-        visit.date_change = self._check_date()
         try:
-            status = task()
+            # The camera must not move the walk or order a photo in the middle of a request.
+            with self._capture.lock_machine() as machine:
+                self._handle_capture_events()
+                # Commands read these conditions. A photo of another cluster blocks none.
+                photo = machine.in_flight
+                is_elsewhere = photo is not None and photo.tag_id != visit.now.tag_id
+                visit.is_exposing = machine.camera is CameraState.EXPOSING and not is_elsewhere
+                visit.is_confirmed = confirmed
+                visit.date_change = self._check_date()
+                if status := task(machine):
+                    self._notify(messages.Done(status))
+                self._update_machine()
         except ConfirmationRequiredError as warning:
             run_confirmed = partial(
                 self._inbox.put, partial(self._run_request, task, confirmed=True)
@@ -284,11 +257,10 @@ class LiveWalk:
             self._notify(messages.Refused(refusal.message, refusal.alternative))
         except DateChangedError as question:
             self._notify(messages.DateConfirmationRequested(question.day))
-        else:
-            if status:
-                self._notify(messages.Done(status))
 
-    def _run_command(self, command: Callable[[], str | CommandOutcome]) -> str:
+    def _run_command(
+        self, command: Callable[[], str | CommandOutcome], machine: CaptureMachine
+    ) -> str:
         """Run a command in one transaction, and return its status message.
 
         Tell the capture machine which scan the command finished, reopened or discarded, and submit
@@ -300,19 +272,19 @@ class LiveWalk:
         outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
         now = self._visit.now
         if outcome.finished is not None:
-            self._machine.close_scan(outcome.finished)
+            machine.close_scan(outcome.finished)
         if outcome.reopened is not None:
-            self._machine.reopen_scan(outcome.reopened)
+            machine.reopen_scan(outcome.reopened)
         if outcome.retaken is not None:
-            self._machine.repeat_pass(outcome.retaken)
+            machine.repeat_pass(outcome.retaken)
         self._results.reanalyze(now.season.captures[key] for key in outcome.to_reanalyze)
-        if now.location != before and self._machine.cancel_press():
+        if now.location != before and machine.cancel_press():
             return (
                 f"{outcome.message} The queued photo of {cluster_name(before.tag_id)} was canceled."
             )
         return outcome.message
 
-    def _press(self) -> None:
+    def _press(self, machine: CaptureMachine) -> None:
         """Handle a shutter press, by requesting one photo of the aimed or the current cluster.
 
         Raises:
@@ -321,7 +293,6 @@ class LiveWalk:
             DateChangedError: If the date has changed during the visit.
             ConfirmationRequiredError: If no photo is due.
         """
-        machine = self._machine
         if machine.is_busy:
             raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
         if machine.camera is CameraState.LOST:
@@ -348,91 +319,73 @@ class LiveWalk:
         """
         try:
             while (task := self._inbox.get()) is not None:
+                self._handle_capture_events()
                 if isinstance(task, threading.Event):
                     task.set()  # This tells the sender that all earlier tasks have run.
-                elif isinstance(task, _AnalyzedPreview):
-                    # Publishing also updates the capture machine, which acts on the preview.
-                    if self._is_stale:
-                        self._call_reporting_storage_error(self._publish)
-                    self._call_reporting_any_error(partial(self._handle_preview, task))
                 else:
-                    self._is_stale = True
                     self._call_reporting_any_error(task)
-                for order in self._machine.pop_orders():
-                    self._call_reporting_any_error(partial(self._execute_order, order))
-                if self._is_stale and self._inbox.empty():
+                if self._inbox.empty():
                     self._call_reporting_storage_error(self._publish)
         except Exception as error:
             self._notify(messages.WalkCrashed(as_fieldcam_error(error)))
 
-    def _handle_preview(self, answer: _AnalyzedPreview) -> None:
-        """Pass a preview to the machine, and show its frame if the machine returns a cue."""
-        preview = answer.preview
-        if preview is None:
-            self._machine.on_preview(None)
-            return
-        self._frame_s = preview.time_s
-        was_at_cluster = self._machine.is_at_cluster
-        cue = self._machine.on_preview(answer.seen, preview.time_s, preview.flash_ready)
-        self._is_stale |= self._machine.is_at_cluster != was_at_cluster
-        if cue is not None:
-            is_behind = len(self._results.in_progress) > MAX_WAITING_VIEWS
-            self._previews.show(messages.Previewed(preview.left, cue), is_behind)
+    def _handle_capture_events(self) -> None:
+        for event in self._capture.pop_events():
+            self._call_reporting_any_error(partial(self._handle_capture_event, event))
 
-    def _execute_order(self, order: Order) -> None:
-        """Execute one order of the capture machine. All but a preview change the walk's state."""
-        if isinstance(order, TakePreview):
-            interval_s = self._previews.choose_interval_s(self._machine.is_waiting_for_list)
-            self._shutter.request_preview(interval_s)
-            return
-        self._is_stale = True
-        match order:
-            case TakePhoto():
-                self._fire(order)
+    def _handle_capture_event(self, event: CaptureEvent) -> None:
+        """Store what the camera has done, and tell the listener."""
+        match event:
+            case PhotoOrdered():
+                self._plan_photo(event)
             case MoveTo(tag_id):
                 self._store.transact(follow_aim, self._visit, tag_id)
-            case PassStarted():
-                self._notify(order)
             case PassEnded():
-                self._notify(order)
-                self._store.transact(end_pass, self._visit, self._first_view, order.is_complete)
+                self._notify(event)
+                self._store.transact(end_pass, self._visit, self._first_view, event.is_complete)
                 system.release_memory()
+            case messages.Saved(capture, tag_id):
+                if self._role is PhotoRole.STARTS_PASS:
+                    self._first_view = capture.key
+                self._notify(event)
+                self._results.submit_view(capture.key, tag_id)
+            case messages.CameraFailed(error, lost=True):
+                self._camera_error = str(error)
+                if not event.is_repeated:
+                    self._notify(event)
+            case messages.CameraReady(notes=notes):
+                # The state has a field of its own for the calibration problem.
+                self._camera_notes = tuple(note for note in notes if note != self._uncalibrated)
+                self._notify(event)
+            case _:
+                self._notify(event)
 
-    def _fire(self, photo: TakePhoto) -> None:
-        """Ask the camera thread for a photo, or else tell the machine that the photo failed.
-
-        The machine needs an outcome for each order, even if the date has changed or an error
-        occurs.
-        """
-        is_fired = False
+    def _plan_photo(self, ordered: PhotoOrdered) -> None:
+        """Tell the saving thread where a photo belongs, or else the error that it must report."""
+        self._role = ordered.role
         try:
-            # Only automatic photos are `is_followed`. `_press` checked the date for the others.
-            if photo.is_followed and (day := self._check_date()) is not None:
-                self._notify(messages.DateConfirmationRequested(day))
-                return
-            self._role = self._machine.role
-            shot = plan_shot(self._visit.now, self._role)
-            if shot.tag_id != photo.tag_id:  # The move to its cluster has failed.
-                return
-            self._shutter.fire(replace(shot, is_followed=photo.is_followed))
-            is_fired = True
-            self._fired_s = self._frame_s if self._machine.is_live else None
-            if shot.tag_id is not None and shot.view == 1:
-                self._tables.prepare(self._visit.now.season, shot.tag_id)
-        finally:
-            if not is_fired:
-                self._machine.on_photo_finished(is_saved=False)
+            shot = plan_shot(self._visit.now, ordered.role)
+        except Exception as error:
+            ordered.request.set_exception(error)
+            return
+        if shot.tag_id != ordered.photo.tag_id:  # The move to its cluster has failed.
+            ordered.request.set_result(None)
+            return
+        ordered.request.set_result(replace(shot, is_followed=ordered.photo.is_followed))
+        if shot.tag_id is not None and shot.view == 1:
+            self._tables.prepare(self._visit.now.season, shot.tag_id)
 
     def _is_pass_active(self, tag_id: int | None) -> bool:
         """Return whether a pass around this tag's cluster is under way."""
-        return tag_id is not None and tag_id == self._machine.passing
+        with self._capture.lock_machine() as machine:
+            return tag_id is not None and tag_id == machine.passing
 
     def _update_machine(self) -> None:
-        """Give the capture machine the current route, cluster, fruitlet list and pending tags."""
+        """Give the locked machine the walk's state, with the effects of all of its own orders."""
+        self._handle_capture_events()
         now = self._visit.now
-        self._machine.on_walk_changed(
-            now.route, now.tag_id, now.load_list(now.tag_id), self._list_awaited_tags()
-        )
+        listed = now.load_list(now.tag_id)
+        self._capture.update(now.route, now.tag_id, listed, self._list_awaited_tags())
 
     def _list_awaited_tags(self) -> frozenset[int]:
         """Return the tags whose complete passes or deliberate photos are still being analyzed."""
@@ -460,18 +413,22 @@ class LiveWalk:
         Also resubmit captures whose result is unreadable and, between scans, update the SQL tables.
         """
         state = self._visit.build_state()
-        self._is_stale = False
         self._results.repair(state.unreadable)
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        machine = self._machine
-        fruitlet_list = state.fruitlets
-        machine.on_walk_changed(state.route, state.tag_id, fruitlet_list, self._list_awaited_tags())
+        awaited = self._list_awaited_tags()
+        with self._capture.lock_machine() as machine:
+            if not self._capture.update(state.route, state.tag_id, state.fruitlets, awaited):
+                return  # The events that have outdated this state lead to another.
+            is_scanning = machine.passing is not None or self._results.tags
+            listed = machine.advice.apply(state.fruitlets)
+            is_at_tree = machine.is_at_cluster
+            camera = machine.camera
         published = replace(
             state,
-            fruitlets=machine.advice.apply(fruitlet_list),
-            is_at_tree=machine.is_at_cluster,
-            camera=machine.camera,
+            fruitlets=listed,
+            is_at_tree=is_at_tree,
+            camera=camera,
             camera_error=self._camera_error,
             camera_notes=self._camera_notes,
             analysis=self._analysis.status,
@@ -480,11 +437,6 @@ class LiveWalk:
             gps=self._gps.poll_status(),
         )
         self._notify(messages.Changed(published))
-        # After a loop, the operator waits for the list, and the analysis needs the cores.
-        is_circling = machine.passing is not None or published.fruitlets.next_step.is_move
-        source = RingSource.from_list(fruitlet_list, self._view_times_s) if is_circling else None
-        self._preview_analyzer.follow(source)
-        is_scanning = machine.passing is not None or self._results.tags
         if state.season is not self._season_in_tables and not is_scanning:
             self._season_in_tables = state.season
             self._tables.update(state.season.block.id)
@@ -497,32 +449,6 @@ class LiveWalk:
     def _report_sync(self, message: messages.SyncEnded) -> None:
         """Queue a sync message so that it is reported after the message that the sync started."""
         self._inbox.put(partial(self._notify, message))
-
-    def _handle_outcome(self, message: messages.ShutterMessage) -> None:
-        """Tell the machine and the listener if a photo was saved, and queue it for analysis."""
-        photo = self._machine.in_flight
-        assert photo is not None  # The camera thread answers each shot once.
-        if isinstance(message, messages.Saved) and self._role is PhotoRole.STARTS_PASS:
-            self._first_view = message.capture.key
-            self._view_times_s.clear()
-        if isinstance(message, messages.Saved) and self._fired_s is not None:
-            self._view_times_s[message.capture.key] = self._fired_s
-        self._machine.on_photo_finished(isinstance(message, messages.Saved))
-        self._handle_camera_message(message)
-        if isinstance(message, messages.Saved):
-            self._results.submit_view(message.capture.key, photo.tag_id)
-
-    def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
-        """Update the camera's state for a message from the camera thread, and pass that on."""
-        if isinstance(message, messages.CameraFailed) and message.lost:
-            self._machine.on_camera_changed(is_ready=False)
-            self._camera_error = str(message.error)
-        elif isinstance(message, messages.CameraReady):
-            self._machine.on_camera_changed(is_ready=True)
-            # The state has a field of its own for the calibration problem.
-            self._camera_notes = tuple(n for n in message.notes if n != self._uncalibrated)
-        if not (isinstance(message, messages.CameraFailed) and message.is_repeated):
-            self._notify(message)
 
 
 @dataclass(frozen=True, slots=True)
@@ -539,8 +465,8 @@ class WalkConfig:
     """The calibration stored with each capture, or None if `config` describes the camera."""
     find_gps: Callable[[], Source | None] = lambda: None
     """Finds a GPS receiver, which may be plugged in later."""
-    frame_s: float = FRAME_S
-    """The shortest time between previews, which is 0 for a recording that keeps its own pace."""
+    frame_s: float | None = FRAME_S
+    """The time between previews, or None for a recording that waits for the walk."""
 
     def start_walk(
         self, store: Store, visit: EntryId, listener: Listener, setup: WalkSetup | None = None

@@ -45,6 +45,8 @@ class Saved:
     tag_id: int | None
     duration_ms: float
     """The time from having the pair in memory until it was durable."""
+    time_s: float | None = None
+    """The time of the exposure on the clock of the previews, if that is known."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,16 +1,30 @@
-"""The frame rate of the live preview. No frame is ever stored."""
+"""The live preview: its rate, the analysis of its newest frame, and its way to the screen.
+
+No frame is ever stored.
+"""
 
 import math
+import threading
+from collections import deque
+from collections.abc import Callable
 from dataclasses import replace
 from time import monotonic
 
-from fieldcam.types.aiming import Guide
-from fieldcam.workflows.walk.messages import Listener, Previewed
+from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam.camera.autocapture.machine import Pace
+from fieldcam.season.queries.calibration import CameraCalibration
+from fieldcam.types import Preview
+from fieldcam.types.aiming import Guide, PreviewResult
+from fieldcam.worker.previews import PreviewAnalyzer
+from fieldcam.workflows.walk.messages import Listener, Previewed, TaskFailed
+from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S
 
-FRAME_S, IDLE_FRAME_S = 0.1, 1.0
+FRAME_S, IDLE_FRAME_S = 0.125, 1.0
 """The time between frames: normally, and when the camera is put down."""
-WAITING_SLOWDOWN = 3
+WAITING_SLOWDOWN = 2.5
 """Frames are this much rarer while the operator waits for a list, which needs the cores."""
+MAX_WAITING_VIEWS = 2
+"""With more views awaiting analysis, the screen gets only every other frame."""
 LIVE_S = 1.8
 """How long a frame may look live. It is longer than any time between frames."""
 IDLE_AFTER_S = 120.0
@@ -19,30 +33,81 @@ MAX_IDLE_PAN = 0.002
 
 
 class PreviewFeed:
-    """A rate limiter that forwards a walk's preview frames to the screen."""
+    """The preview thread, which analyzes the newest frame and drops any that it has missed."""
 
-    def __init__(self, notify: Listener, frame_s: float = FRAME_S) -> None:
+    def __init__(
+        self,
+        analyzer: PreviewAnalyzer,
+        notify: Listener,
+        count_waiting_views: Callable[[], int],
+        calibration: CameraCalibration | None = None,
+        frame_s: float | None = FRAME_S,
+    ) -> None:
+        """Prepare the thread.
+
+        Args:
+            analyzer: Finds the tags and the motion in each preview.
+            notify: Receives the frames for the screen, and any errors.
+            count_waiting_views: Returns the number of views that await their analysis.
+            calibration: The camera's calibration, or None if the analyzer knows it.
+            frame_s: The time between frames. None is for a recording, which keeps its own pace and
+                waits for the walk, so that any computer takes the same views from it.
+        """
+        self.analyzer = analyzer
         self._notify = notify
+        self._count_waiting_views = count_waiting_views
+        self._calibration = calibration
         self._frame_s = frame_s
         self._moved_s = monotonic()
         """When the camera last moved."""
         self._shown_guide: Guide | None = None
         """The guide of the last frame, or None if that was left out."""
+        self._last_error = ""
+        """The last analysis's error message, to recognize a repeat."""
+        self._newest: deque[Preview | None] = deque(maxlen=1)
+        self._is_closed = False
+        self._changed = threading.Condition()
+        self._thread = threading.Thread(target=self._run, name="previews", daemon=True)
 
-    def choose_interval_s(self, is_waiting_for_list: bool = False) -> float:
-        """Return the time from the start of the last frame to that of the next one."""
+    def start(self, on_preview: Callable[[Preview | None, PreviewResult | None], None]) -> None:
+        """Start the thread. `on_preview` gets each analyzed frame, or None twice for a lost one."""
+        self._on_preview = on_preview
+        self._thread.start()
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether the preview thread is running."""
+        return self._thread.is_alive()
+
+    def choose_interval_s(self, pace: Pace, is_settled: bool = True) -> float | None:
+        """Return the time between frames, or None if no frame is wanted now.
+
+        `is_settled` says whether the walk has done everything that the last frame caused.
+        """
+        if pace is Pace.OFF:
+            self._moved_s = monotonic()  # The preview comes back at its full rate.
+            return None
+        if self._frame_s is None:
+            return 0.0 if is_settled else None
         if monotonic() - self._moved_s > IDLE_AFTER_S:
             return IDLE_FRAME_S
-        if is_waiting_for_list:
-            return WAITING_SLOWDOWN * self._frame_s
-        return self._frame_s
+        return WAITING_SLOWDOWN * self._frame_s if pace is Pace.SLOW else self._frame_s
 
-    def show(self, frame: Previewed, is_behind: bool = False) -> None:
+    def offer(self, preview: Preview | None) -> None:
+        """Replace any frame that is still waiting. Only a recording waits for the analysis."""
+        if self._frame_s is None:
+            self._handle(preview)
+            return
+        with self._changed:
+            self._newest.append(preview)
+            self._changed.notify()
+
+    def show(self, frame: Previewed) -> None:
         """Send a frame to the screen, with the time at which it stops being live.
 
         Also note whether the camera has moved, which keeps up the full frame rate. While the
-        analysis `is_behind`, every other frame is left out unless it has a new guide, because
-        drawing it would delay the verdict.
+        analysis is behind, every other frame is left out unless it has a new guide, because drawing
+        it would delay the verdict.
         """
         now_s = monotonic()
         motion = frame.cue.seen.motion
@@ -50,11 +115,48 @@ class PreviewFeed:
         may_have_moved = motion is None or math.hypot(*motion.pan) > MAX_IDLE_PAN
         if may_have_moved:
             self._moved_s = now_s
+        is_behind = self._count_waiting_views() > MAX_WAITING_VIEWS
         is_due = not is_behind or frame.cue.guide is not self._shown_guide
         self._shown_guide = frame.cue.guide if is_due else None
         if is_due:
             self._notify(replace(frame, expires_s=now_s + LIVE_S))
 
-    def wake(self) -> None:
-        """Return to the full frame rate."""
-        self._moved_s = monotonic()
+    def close(self) -> None:
+        """Stop the thread and the analyzer."""
+        with self._changed:
+            self._is_closed = True
+            self._changed.notify()
+        self._thread.join(CLOSE_TIMEOUT_S)
+        self.analyzer.close()
+
+    def _run(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._newest or self._is_closed)
+                if self._is_closed:
+                    return
+                preview = self._newest.pop()
+            self._handle(preview)
+
+    def _handle(self, preview: Preview | None) -> None:
+        try:
+            self._on_preview(preview, None if preview is None else self._analyze(preview))
+        except Exception as error:
+            self._notify(TaskFailed(as_fieldcam_error(error)))
+
+    def _analyze(self, preview: Preview) -> PreviewResult:
+        """Return the tags and the motion in a preview.
+
+        If the analysis fails, return an empty result so that the frame is still shown. An error
+        that repeats is reported only the first time.
+        """
+        try:
+            calibration = None if self._calibration is None else self._calibration.file
+            seen = self.analyzer.analyze(preview, calibration)
+        except Exception as error:
+            if str(error) != self._last_error and not self._is_closed:
+                self._notify(TaskFailed(as_fieldcam_error(error)))
+            self._last_error = str(error)
+            return PreviewResult()
+        self._last_error = ""
+        return seen

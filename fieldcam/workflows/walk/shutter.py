@@ -1,10 +1,11 @@
-"""The camera thread, which takes the requested previews and photos, and saves the photos.
+"""The camera thread, which streams previews and takes photos, and the thread that saves those.
 
-It decides nothing. It answers each request once, and reopens a lost camera automatically.
+They decide nothing. Each photo gets one outcome, and a lost camera is reopened automatically.
 """
 
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -13,21 +14,18 @@ from time import perf_counter
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
+from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError, LatePhotoError
 from fieldcam.season.commands.navigation import PhotoRequest
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.store.store import Store, now
-from fieldcam.types import EntryId, Position, Preview, RawPair, SavedCapture, SideBySideFrame
-from fieldcam.types.aiming import PreviewResult
-from fieldcam.worker.previews import PreviewAnalyzer
+from fieldcam.types import EntryId, Position, Preview, RawPair, SideBySideFrame
 from fieldcam.workflows.walk.messages import (
     CameraFailed,
     CameraReady,
     Saved,
     ShutterMessage,
     StorageFailed,
-    TaskFailed,
     WalkCrashed,
 )
 
@@ -37,6 +35,10 @@ POLL_EVERY_S = 2.0
 """The polling interval, which bounds the delay in noticing an unplugged cable."""
 CLOSE_TIMEOUT_S = 5.0
 """How long closing waits for a capture in progress."""
+MAX_LATE_PHOTOS = 5
+"""A photo that comes too late is ordered again. This many in a row count as one failure."""
+PhotoOutcome = Saved | CameraFailed | StorageFailed | None
+"""None if there is no photo, but nothing to tell the operator either."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,37 +46,43 @@ class ShutterCallbacks:
     """The callbacks for the camera thread's events. They must return at once."""
 
     camera: Callable[[ShutterMessage], None]
-    """Receives whatever does not answer a request."""
-    outcome: Callable[[Saved | CameraFailed | StorageFailed], None]
+    """Receives whatever is neither a preview nor an outcome."""
+    outcome: Callable[[PhotoOutcome], None]
     """Receives the answer to each `fire`."""
-    preview: Callable[[Preview | None, PreviewResult | None], None]
-    """Receives the answer to each `request_preview`, which is None twice without a frame."""
+    preview: Callable[[Preview | None], None]
+    """Receives each frame of the stream, or None in place of one that is damaged or missing."""
     pressed: Callable[[], None]
     """Is called when the camera's own button is pressed."""
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class _Photo:
+    """A photo on its way to the disk."""
+
+    raw: RawPair | SideBySideFrame
+    request: Future[PhotoRequest | None]
+    moment: Moment
+    position: Position | None
+
+
 class Shutter:
-    """The camera thread, which takes previews and photos, and reopens a lost camera."""
+    """The camera thread and the saving thread."""
 
     def __init__(
         self,
         store: Store,
         visit: EntryId,
         open_camera: Callable[[], StereoCamera],
-        previews: PreviewAnalyzer,
-        callbacks: ShutterCallbacks,
         deadline_s: float,
         calibration: CameraCalibration | None = None,
         position: Callable[[], Position | None] = lambda: None,
     ) -> None:
-        """Start the camera thread.
+        """Prepare the threads.
 
         Args:
             store: The data folder in which captures are saved.
             visit: The visit that the captures belong to.
             open_camera: Opens the camera. It is called again after a loss.
-            previews: Finds the tags and the motion in each preview.
-            callbacks: The receivers of the thread's reports.
             deadline_s: The time limit for receiving a stereo pair.
             calibration: The calibration to store with each capture, or None if the analysis worker
                 already knows the camera.
@@ -82,50 +90,68 @@ class Shutter:
         """
         self._store = store
         self._visit = visit
-        self._report = callbacks
         self._open_camera = open_camera
-        self._previews = previews
         self._deadline_s = deadline_s
         self._calibration = calibration
         self._position = position
         self._camera: StereoCamera | None = None
         self._previewed_s = 0.0
         """When the last preview began, on the `perf_counter` clock."""
+        self._polled_s = 0.0
+        """When the connection was last checked, on the same clock."""
+        self._late_photos = 0
+        """The number of photos in a row that came too late."""
         self._last_error = ""
         """The last error message, to recognize a repeat. It is empty after a success."""
         self._missed = ""
         """Why a capture was lost with the camera, to report when that is back. Empty if none."""
-        self._preview_due_s: float | None = None
-        """When to take the requested preview, or None if none is requested."""
+        self._interval_s: float | None = None
+        """The time between previews, or None while none are wanted."""
         self._tasks: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
-        self._thread = threading.Thread(target=self._run, name="camera", daemon=True)
-        self._thread.start()
+        self._unsaved: SimpleQueue[_Photo | None] = SimpleQueue()
+        """It holds at most one photo, because the next is fired only after its outcome."""
+        self._camera_thread = threading.Thread(
+            target=self._run, args=[self._serve], name="camera", daemon=True
+        )
+        self._saving_thread = threading.Thread(
+            target=self._run, args=[self._save_photos], name="saving", daemon=True
+        )
 
-    def fire(self, shot: PhotoRequest) -> None:
-        """Queue a capture to be taken and saved. It does not wait for a scheduled preview."""
-        self._tasks.put(partial(self._take, shot))
+    def start(self, callbacks: ShutterCallbacks) -> None:
+        """Start the threads, which open the camera."""
+        self._report = callbacks
+        self._camera_thread.start()
+        self._saving_thread.start()
 
-    def request_preview(self, interval_s: float) -> None:
-        """Schedule one preview for `interval_s` after the start of the last one.
+    def stream(self, interval_s: float | None) -> None:
+        """Set the time between previews, or stop them with None. A reopened camera keeps it."""
+        if interval_s != self._interval_s:
+            self._interval_s = interval_s
+            self._tasks.put(lambda: None)  # This ends the wait for the old interval.
 
-        If the camera is lost, the preview is taken once it has been reopened.
+    def fire(self, request: Future[PhotoRequest | None], at_s: float | None) -> None:
+        """Take a photo before the next preview, and save it once its `request` is known.
+
+        `at_s` is as in `StereoCamera.capture`.
         """
-        self._tasks.put(partial(self._schedule_preview, interval_s))
+        self._tasks.put(partial(self._take, request, at_s))
 
     @property
     def is_alive(self) -> bool:
-        """Whether the camera thread is running."""
-        return self._thread.is_alive()
+        """Whether both threads are running."""
+        return self._camera_thread.is_alive() and self._saving_thread.is_alive()
 
     def close(self) -> None:
-        """Finish the requested capture, close the camera and stop the thread."""
+        """Take and save the requested photo, close the camera and stop the threads."""
         self._tasks.put(None)
-        self._thread.join(CLOSE_TIMEOUT_S)
+        self._camera_thread.join(CLOSE_TIMEOUT_S)
+        self._unsaved.put(None)
+        self._saving_thread.join(CLOSE_TIMEOUT_S)
 
-    def _run(self) -> None:
-        """Run the camera thread's loop, reporting an unexpected error as a crash of the walk."""
+    def _run(self, loop: Callable[[], None]) -> None:
+        """Run a thread's loop, reporting an unexpected error as a crash of the walk."""
         try:
-            self._serve()
+            loop()
         except Exception as error:
             self._report.camera(WalkCrashed(as_fieldcam_error(error)))
 
@@ -144,7 +170,6 @@ class Shutter:
             except Exception as error:
                 self._report_loss(as_fieldcam_error(error))
                 self._close_camera()  # Last, because an unresponsive camera takes seconds.
-        self._previews.close()
         self._close_camera()
 
     def _next_task(self) -> Callable[[], None] | None:
@@ -156,12 +181,12 @@ class Shutter:
         if self._camera is None:
             idle_task = self._reopen
             pause_s = REOPEN_EVERY_S
-        elif self._preview_due_s is None:
+        elif (interval_s := self._interval_s) is None:
             idle_task = self._poll
             pause_s = POLL_EVERY_S
         else:
             idle_task = self._take_preview
-            pause_s = max(self._preview_due_s - perf_counter(), 0)
+            pause_s = max(self._previewed_s + interval_s - perf_counter(), 0)
         try:
             return self._tasks.get(timeout=pause_s)
         except Empty:
@@ -196,41 +221,21 @@ class Shutter:
     def _poll(self) -> None:
         """Check that the camera is still connected, raising an error if it is not."""
         if self._camera is not None:
+            self._polled_s = perf_counter()
             self._camera.check_connected()
+        if self._interval_s is None:  # Otherwise, only a frame shows that the camera works.
             self._last_error = ""
 
-    def _schedule_preview(self, interval_s: float) -> None:
-        self._preview_due_s = self._previewed_s + interval_s
-
     def _take_preview(self) -> None:
-        """Take and analyze the requested preview, and report it, or None if there is no frame.
-
-        If the camera raises an error, the request stays due until the camera is reopened.
-        """
         assert self._camera is not None
         self._previewed_s = perf_counter()
-        if (preview := self._camera.preview(PREVIEW_DEADLINE_S)) is None:
-            self._poll()  # A rig without previews would otherwise hide a pulled cable.
-        seen = None if preview is None else self._analyze(preview)
-        self._preview_due_s = None
-        self._report.preview(preview, seen)
-
-    def _analyze(self, preview: Preview) -> PreviewResult:
-        """Return the tags and the motion in a preview.
-
-        If the analysis fails, return an empty result so that the frame is still shown. An error
-        that repeats is reported only the first time.
-        """
-        try:
-            calibration = None if self._calibration is None else self._calibration.file
-            seen = self._previews.analyze(preview, calibration)
-        except Exception as error:
-            if str(error) != self._last_error:
-                self._report.camera(TaskFailed(as_fieldcam_error(error)))
-            self._last_error = str(error)
-            return PreviewResult()
-        self._last_error = ""
-        return seen
+        preview = self._camera.preview(PREVIEW_DEADLINE_S)
+        self._report.preview(preview)
+        # A rig's previews would not show that the right camera's cable was pulled.
+        if preview is None or self._previewed_s - self._polled_s > POLL_EVERY_S:
+            self._poll()
+        if preview is not None:
+            self._last_error = ""
 
     def _report_loss(self, error: FieldcamError) -> None:
         """Report a lost camera, marking the report as repeated if the error is the last one again.
@@ -240,59 +245,60 @@ class Shutter:
         self._report.camera(CameraFailed(error, is_repeated=error.message == self._last_error))
         self._last_error = error.message
 
-    def _take(self, shot: PhotoRequest) -> None:
-        """Take a capture and report its outcome. A lost camera is closed, to be reopened."""
-        outcome = self._capture(shot)
-        self._report.outcome(outcome)
-        if isinstance(outcome, CameraFailed) and outcome.lost:
-            self._missed = outcome.error.message
-            self._close_camera()
-
-    def _capture(self, shot: PhotoRequest) -> Saved | CameraFailed | StorageFailed:
-        """Take and save a capture, checking for disk space before the flash fires."""
+    def _take(self, request: Future[PhotoRequest | None], at_s: float | None) -> None:
+        """Take a photo and queue it for saving, or else report its outcome."""
         try:
-            self._store.space.check()
+            self._store.space.check()  # Before the flash fires.
         except Exception as error:
-            return StorageFailed(as_fieldcam_error(error))
+            self._report.outcome(StorageFailed(as_fieldcam_error(error)))
+            return
         try:
             camera = self._camera or self._open()
-            shutter_moment = now()
+            moment = now()
             position = self._position()
-            raw = camera.capture(self._deadline_s)
-        except Exception as error:
-            # These two errors cost only this photo. After any other, the camera must be reopened.
-            is_lost = not isinstance(error, IncompleteFrameError | FlashError)
-            return CameraFailed(as_fieldcam_error(error), is_lost)
-        self._last_error = ""
+            raw = camera.capture(self._deadline_s, at_s)
+        except LatePhotoError as error:
+            self._late_photos += 1
+            is_failure = self._late_photos % MAX_LATE_PHOTOS == 0
+            self._report.outcome(CameraFailed(error, lost=False) if is_failure else None)
+        except (IncompleteFrameError, FlashError) as error:
+            self._report.outcome(CameraFailed(error, lost=False))
+        except Exception as error:  # After any other error, the camera must be reopened.
+            failure = CameraFailed(as_fieldcam_error(error))
+            self._report.outcome(failure)
+            self._missed = failure.error.message
+            self._close_camera()
+        else:
+            self._last_error = ""
+            self._late_photos = 0
+            self._unsaved.put(_Photo(raw, request, moment, position))
+
+    def _save_photos(self) -> None:
+        while (photo := self._unsaved.get()) is not None:
+            self._report.outcome(self._save(photo))
+
+    def _save(self, photo: _Photo) -> PhotoOutcome:
         started = perf_counter()
         try:
-            saved = self._save(shot, raw, shutter_moment, position)
+            if (shot := photo.request.result()) is None:
+                return None
+            saved = self._store.save(
+                photo.raw,
+                self._visit,
+                tag_expected=shot.tag_id,
+                view=shot.view,
+                retake_of=shot.retake_of,
+                pass_id=shot.pass_id,
+                is_followed=shot.is_followed,
+                shutter=photo.moment,
+                tree=shot.tree,
+                calibration=None if self._calibration is None else self._calibration.stored,
+                position=photo.position,
+                requested_at=shot.logical_time,
+            )
         except Exception as error:
             return StorageFailed(as_fieldcam_error(error))
-        return Saved(saved, shot.tag_id, (perf_counter() - started) * 1000)
-
-    def _save(
-        self,
-        shot: PhotoRequest,
-        raw: RawPair | SideBySideFrame,
-        shutter: Moment,
-        position: Position | None,
-    ) -> SavedCapture:
-        """Store the `raw` images of a shot, with the time of the `shutter` and the GPS position."""
-        return self._store.save(
-            raw,
-            self._visit,
-            tag_expected=shot.tag_id,
-            view=shot.view,
-            retake_of=shot.retake_of,
-            pass_id=shot.pass_id,
-            is_followed=shot.is_followed,
-            shutter=shutter,
-            tree=shot.tree,
-            calibration=None if self._calibration is None else self._calibration.stored,
-            position=position,
-            requested_at=shot.logical_time,
-        )
+        return Saved(saved, shot.tag_id, (perf_counter() - started) * 1000, photo.raw.time_s)
 
     def _close_camera(self) -> None:
         """Close and forget the camera if it is open, reporting any error without raising it."""

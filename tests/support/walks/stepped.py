@@ -1,23 +1,27 @@
 """A real walk and store, whose camera thread and worker answer only when a test says so."""
 
 from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future
 from dataclasses import replace
 from queue import SimpleQueue
 from unittest.mock import patch
 
 from fieldcam.camera.autocapture.machine import MAX_MISSED_PREVIEWS
-from fieldcam.errors import CameraUnpluggedError, FlashError
+from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
+from fieldcam.errors import CameraUnpluggedError, FlashError, LatePhotoError
 from fieldcam.season.commands.navigation import PhotoRequest
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import Preview, Reason, ReasonCode, SavedCapture, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.workflows.walk import messages
-from fieldcam.workflows.walk.shutter import Shutter
+from fieldcam.workflows.walk.previews import PreviewFeed
+from fieldcam.workflows.walk.shutter import Shutter, ShutterCallbacks
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import make_preview
 from support.factories.results import encoded
 from support.hand import Frames, Hand
-from support.requests import Request
+from support.requests import STOP_PREVIEW, Request
 from support.walks.live import WalkHarness
 from support.walks.stored import raw_pair
 
@@ -25,20 +29,21 @@ UNPLUGGED = CameraUnpluggedError("No camera answers.", "Plug it in.")
 
 
 class SteppedShutter(Shutter):
-    """The real shutter without its thread. It holds each request until it is told to answer."""
+    """The real shutter without its threads. It takes and saves a photo when it is told to."""
 
-    def _run(self) -> None:
-        self.shots: deque[PhotoRequest] = deque()
-        self.previews_due = 0
-        self.intervals_s: list[float] = []
-        """How long after the one before each preview was to be taken."""
+    def start(self, callbacks: ShutterCallbacks) -> None:
+        self.shots: deque[tuple[Future[PhotoRequest | None], float | None]] = deque()
+        super().start(callbacks)
 
-    def fire(self, shot: PhotoRequest) -> None:
-        self.shots.append(shot)
+    def _run(self, loop: Callable[[], None]) -> None:
+        pass
 
-    def request_preview(self, interval_s: float) -> None:
-        self.previews_due += 1
-        self.intervals_s.append(interval_s)
+    @property
+    def interval_s(self) -> float | None:
+        return self._interval_s
+
+    def fire(self, request: Future[PhotoRequest | None], at_s: float | None) -> None:
+        self.shots.append((request, at_s))
 
     def open(self) -> None:
         self._open()
@@ -48,11 +53,21 @@ class SteppedShutter(Shutter):
         self._close_camera()
 
     def take(self) -> None:
-        self._take(self.shots.popleft())
+        self._take(*self.shots.popleft())
 
-    def show(self, preview: Preview | None, seen: PreviewResult | None) -> None:
-        self.previews_due -= 1
-        self._report.preview(preview, seen)
+    def save(self) -> bool:
+        """Save the photo that was taken, and return whether there was one."""
+        has_photo = not self._unsaved.empty()
+        self._unsaved.put(None)
+        self._save_photos()
+        return has_photo
+
+
+class SteppedFeed(PreviewFeed):
+    """The real feed, whose previews are already analyzed."""
+
+    def deliver(self, preview: Preview | None, seen: PreviewResult | None) -> None:
+        self._on_preview(preview, seen)
 
 
 class _Inbox(SimpleQueue[object]):
@@ -71,12 +86,21 @@ class SteppedWalk:
         """The cluster and angle that the camera pointed at, for each photo that was saved."""
         self._aims: deque[tuple[int | None, float]] = deque()
         self._analyzed = 0
+        self._taken_aim: tuple[int | None, float] = None, 0.0
+        self._saved_s = 0.0
+        """When the photo that was taken will be on the disk, on the hand's clock."""
+        self.saving_s = 0.0
+        """How long the disk takes for a photo, while the hand moves on."""
+        self.intervals_s: list[float] = []
+        """The time between previews that was in force after each of them."""
         self.shutter: SteppedShutter
+        self.feed: SteppedFeed
         self._start()
 
     def restart(self) -> None:
         """Quit, which saves a photo that is being taken, and start again."""
         self.expose()
+        self.send(STOP_PREVIEW)  # The walk has no thread that could record the end of a pass.
         self.harness.live.close()
         self.harness.listener.drain()
         self._analyzed = len(self.harness.analysis.waiting)
@@ -86,11 +110,15 @@ class SteppedWalk:
     def _start(self) -> None:
         def create(*arguments: object) -> SteppedShutter:
             self.shutter = SteppedShutter(*arguments)  # type: ignore[arg-type]
-            self.shutter.close()
             return self.shutter
+
+        def create_feed(*arguments: object) -> SteppedFeed:
+            self.feed = SteppedFeed(*arguments)  # type: ignore[arg-type]
+            return self.feed
 
         with (
             patch("fieldcam.workflows.walk.live_walk.Shutter", create),
+            patch("fieldcam.workflows.walk.live_walk.PreviewFeed", create_feed),
             patch("fieldcam.workflows.walk.live_walk.SimpleQueue", _Inbox),
         ):
             self.harness.start()
@@ -125,33 +153,46 @@ class SteppedWalk:
         for move in moves:
             self.expose()
             for seen, time_s in move:
-                if self.shutter.previews_due and self.harness.camera.plugged:
-                    self.shutter.show(replace(make_preview(), time_s=time_s), seen)
+                if self.shutter.interval_s is not None and self.harness.camera.plugged:
+                    self.feed.deliver(replace(make_preview(), time_s=time_s), seen)
                     self.settle()
+                    self.intervals_s.append(self.shutter.interval_s)
                 self.expose()
 
     def withhold_frames(self) -> None:
         """Let a camera that stays connected send no frame for some seconds."""
         for _ in range(MAX_MISSED_PREVIEWS):
-            self.shutter.show(None, None)
+            self.feed.deliver(None, None)
             self.settle()
 
     def expose(self, has_flash: bool = True) -> None:
-        """Take the shots that are waiting."""
+        """Take the shots that are waiting, and save them as fast as the disk can."""
+        self._save()
         while self.shutter.shots:
-            aim, known = self._aims.popleft(), len(self.events)
-            pair = raw_pair(len(self.subjects))
-            outcome = [pair if has_flash else FlashError("The flash did not fire.")]
-            if self.harness.camera.plugged:
-                with patch.object(self.harness.camera, "capture", side_effect=outcome):
-                    self.shutter.take()
-            else:
+            self._taken_aim = self._aims.popleft()
+            _, at_s = self.shutter.shots[0]
+            outcome: object = replace(raw_pair(len(self.subjects)), time_s=self.hand.time_s)
+            if not self.harness.camera.plugged:
+                outcome = UNPLUGGED
+            elif at_s is not None and self.hand.time_s - at_s > MAX_PHOTO_DELAY_S:
+                outcome = LatePhotoError()
+            elif not has_flash:
+                outcome = FlashError("The flash did not fire.")
+            with patch.object(self.harness.camera, "capture", side_effect=[outcome]):
                 self.shutter.take()
+            self._saved_s = self.hand.time_s + self.saving_s
             self.settle()
-            for event in self.events[known:]:
-                if isinstance(event, messages.Saved):
-                    self.subjects.append(aim)
-                    self.on_saved(event.capture)
+            self._save()
+
+    def _save(self) -> None:
+        known = len(self.events)
+        if self.hand.time_s < self._saved_s or not self.shutter.save():
+            return
+        self.settle()
+        for event in self.events[known:]:
+            if isinstance(event, messages.Saved):
+                self.subjects.append(self._taken_aim)
+                self.on_saved(event.capture)
 
     def on_saved(self, saved: SavedCapture) -> None:
         """Let a subclass record what a photo shows."""

@@ -72,7 +72,7 @@ def test_a_walk_begins_at_the_first_cluster(walk: WalkHarness) -> None:
 class DarkOnceCamera(ScriptedCamera):
     """A camera whose first capture is dark."""
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         if self.taken == 0:
             self.taken += 1
             raise FlashError("The flash did not fire.", "Wait until it is charged.")

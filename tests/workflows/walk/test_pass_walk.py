@@ -92,7 +92,7 @@ def test_rings_start_at_the_last_analyzed_view_and_end_with_the_pass(harness: Wa
 
 def test_previews_are_rarer_only_while_the_operator_waits(harness: WalkHarness) -> None:
     walk = start(harness)
-    intervals_s = walk.shutter.intervals_s
+    intervals_s = walk.intervals_s
     walk.play(walk.hand.walk_to(11), walk.hand.hold(0.5), walk.hand.swing(80, 2))
     (usual_s,) = set(intervals_s)
     walk.play(walk.hand.stay())

@@ -9,8 +9,9 @@ import numpy as np
 import pytest
 from support.factories.cues import make_preview, seen, tag
 from support.requests import SHOOT, STOP_PREVIEW, ask
-from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
+from support.walks.live import ScriptedPreviews, WalkHarness, make_walk_result, open_walk_harness
 
+from fieldcam.camera.autocapture.machine import Pace
 from fieldcam.errors import AnalysisError, CameraUnpluggedError, CaptureTimeoutError, FieldcamError
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
@@ -150,7 +151,7 @@ def test_camera_error_during_capture_loses_nothing(
     walk.start()
     walk.shoot(make_walk_result(11))
 
-    def fail(deadline_s: float) -> Any:  # noqa: ANN401 (it gives nothing)
+    def fail(deadline_s: float, at_s: float | None) -> Any:  # noqa: ANN401 (it gives nothing)
         raise ERRORS[name]
 
     with monkeypatch.context() as patch:
@@ -200,20 +201,20 @@ def test_failed_analysis_keeps_the_video_and_is_reported_once(walk: WalkHarness)
 
 def test_video_slows_down_while_the_camera_is_put_down(monkeypatch: pytest.MonkeyPatch) -> None:
     view, later_s = (
-        PreviewFeed(print),
+        PreviewFeed(ScriptedPreviews(), print, lambda: 0),
         monotonic() + 2 * previews.IDLE_AFTER_S,
     )
     monkeypatch.setattr(previews, "monotonic", lambda: later_s)
     for pan, frame_s in ((0.0, previews.IDLE_FRAME_S), (0.05, previews.FRAME_S)):
         view.show(Previewed(PREVIEW.left, Cue(PreviewResult(motion=ImageMotion((pan, 0.0))))))
-        assert view.choose_interval_s() == frame_s
+        assert view.choose_interval_s(Pace.FULL) == frame_s
 
 
 def test_every_other_frame_is_left_out_while_the_analysis_is_behind() -> None:
     shown: list[Any] = []
-    feed = PreviewFeed(shown.append)
+    feed = PreviewFeed(ScriptedPreviews(), shown.append, lambda: previews.MAX_WAITING_VIEWS + 1)
     guides = [*[Guide.CIRCLE] * 5, Guide.CLOSER, Guide.NOTHING]
     frames = [Previewed(PREVIEW.left, Cue(PreviewResult(), each)) for each in guides]
     for frame in frames:
-        feed.show(frame, is_behind=True)
+        feed.show(frame)
     assert [frame.cue for frame in shown] == [frames[k].cue for k in (0, 2, 4, 5, 6)]

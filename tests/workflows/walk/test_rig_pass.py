@@ -45,7 +45,9 @@ def test_rig_alternates_between_dim_previews_and_flash_photos(
         left, right = scenes[min(shown[0], len(scenes) - 1)]
         return left, right
 
+    take_photo = UsbStereoRig.capture
     monkeypatch.setattr(UsbStereoRig, "preview", advance)
+    monkeypatch.setattr(UsbStereoRig, "capture", lambda rig, limit_s, _: take_photo(rig, limit_s))
     filmed, heard = load_truth(VISITS[0].video).passes[0], EventRecorder()
     with open_store(tmp_path, DataKind.FIELD) as store:
         store.operator = "operator"
@@ -54,6 +56,7 @@ def test_rig_alternates_between_dim_previews_and_flash_photos(
             bench.finder.open_rig,
             WorkerConfig(CALIBRATION),
             calibration=store_fixed_calibration(store, CALIBRATION),
+            frame_s=None,
         )
         visit = store.ensure_visit(store.ensure_block(BlockCreated("North")), VISITS[0].day)
         with closing(config.start_walk(store, visit, heard)) as walk:

@@ -226,6 +226,9 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             return Band(Tone.BUSY, "● CIRCLE", sentence, "● CIRCLE")
         case Guide.SUSPENDED:
             return Band(Tone.ASK, "! SHOW TAG", "The loop goes on when its tag is read.", "! TAG")
+        case Guide.SAVING:
+            sentence = "Saving is behind. Hold still until the last photo is saved."
+            return Band(Tone.ASK, "! SAVING", sentence, "! WAIT", Tune.TROUBLE, "wait")
         case Guide.PRESS if state.camera is not CameraState.EXPOSING:
             return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
     return None
