@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from benchmarks import demo_walk
+from benchmarks.camera_walk import LIST, Driver, Loop, compare_loops
 from benchmarks.checkouts import CURRENT, Checkout, extract_commit, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 
@@ -22,15 +22,10 @@ def test_medians_are_compared(values: list[float], has_passed: bool) -> None:
     assert Outcome(VERDICT, values, [0.2, 1.0, 9.0]).has_passed is has_passed
 
 
-@pytest.mark.parametrize(("version", "has_passed"), [("0.8.0", False), ("0.9.0", True)])
-def test_verdict_must_come_sooner_than_in_080(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, has_passed: bool
-) -> None:
-    (tmp_path / "fieldcam").mkdir()
-    (tmp_path / "fieldcam/_version.py").write_text(f"__version__ = {version!r}")
-    measured = [Outcome(demo_walk.VERDICT, [0.71], [1.0])]
-    monkeypatch.setattr(demo_walk, "measure_by_turns", lambda *_: measured)
-    (outcome,) = demo_walk.compare_with(Checkout(tmp_path), 1)
+@pytest.mark.parametrize(("version", "has_passed"), [("0.9.0", False), ("0.10.0", True)])
+def test_list_of_a_rig_must_come_sooner_than_in_090(version: str, has_passed: bool) -> None:
+    loop, base_loop = (Loop({LIST: list_s}, True, [0.05, 0.05]) for list_s in (0.71, 1.0))
+    outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop], version)
     assert outcome.has_passed is has_passed
 
 

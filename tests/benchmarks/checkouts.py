@@ -4,11 +4,12 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from compileall import compile_dir
 from dataclasses import dataclass
 from pathlib import Path
 from runpy import run_path
+from typing import TypeVar
 
 from support.terminals import Terminal
 
@@ -17,6 +18,7 @@ from fieldcam.errors import InputError
 
 ROOT = Path(__file__).parents[2]
 TERMINAL_SIZE = 120, 36
+Result = TypeVar("Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,10 +36,13 @@ class Checkout:
         """The variables with which Python finds this fieldcam and its own workloads."""
         return os.environ | {"PYTHONPATH": f"{self.root}{os.pathsep}{self.root / 'tests'}"}
 
-    def start_in_terminal(self, *arguments: str | Path) -> Terminal:
-        """Start Python with some arguments in a pseudo-terminal."""
+    def start_in_terminal(
+        self, *arguments: str | Path, variables: Mapping[str, str] = os.environ
+    ) -> Terminal:
+        """Start Python with some arguments and environment variables in a pseudo-terminal."""
+        environment = {**variables, "PYTHONPATH": self.environment["PYTHONPATH"]}
         command = [sys.executable, "-P", *map(str, arguments)]
-        return Terminal(lambda: os.execve(sys.executable, command, self.environment), TERMINAL_SIZE)
+        return Terminal(lambda: os.execve(sys.executable, command, environment), TERMINAL_SIZE)
 
     def run_workload(self, name: str, *paths: Path) -> str:
         """Run a function of `workloads.py`, and return what it prints."""
@@ -65,14 +70,21 @@ def extract_commit(commit: str, folder: Path) -> Checkout:
     return Checkout(folder)
 
 
-def measure_by_turns(
-    measure: Callable[[Checkout], Run], base: Checkout, run_count: int
-) -> list[Outcome]:
-    """Measure the base and this checkout alternately, because a computer's speed drifts."""
-    runs: dict[Checkout, list[Run]] = {base: [], CURRENT: []}
+def run_by_turns(
+    measure: Callable[[Checkout], Result], base: Checkout, run_count: int
+) -> tuple[list[Result], list[Result]]:
+    """Return this checkout's results and the base's, which alternate because speed drifts."""
+    runs: dict[Checkout, list[Result]] = {base: [], CURRENT: []}
     for checkout in runs:  # An installed package has its bytecode.
         compile_dir(checkout.root / "fieldcam", quiet=1)
     for _ in range(run_count):
         for checkout, results in runs.items():
             results.append(measure(checkout))
-    return compare_runs(runs[CURRENT], runs[base])
+    return runs[CURRENT], runs[base]
+
+
+def measure_by_turns(
+    measure: Callable[[Checkout], Run], base: Checkout, run_count: int
+) -> list[Outcome]:
+    """Compare the figures of this checkout's runs with those of the base's."""
+    return compare_runs(*run_by_turns(measure, base, run_count))

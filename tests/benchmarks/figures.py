@@ -49,7 +49,7 @@ class Outcome:
         if self.base_values:
             parts.append(f"base {_format_median(self.base_values)}")
             parts.append(f"ratio {value / median(self.base_values):.2f}")
-        if self.max_ratio != MAX_RATIO:
+        if self.max_ratio not in (MAX_RATIO, math.inf):
             parts.append(f"limit of the ratio {self.max_ratio:g}")
         if figure.goal is not None:
             parts.append(f"goal {figure.goal:g} {'met' if value <= figure.goal else 'missed'}")

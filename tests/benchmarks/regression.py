@@ -6,10 +6,14 @@ meanwhile.
 
 import argparse
 import sys
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benchmarks import demo_walk, farm_season, viewfinder
+from support.emulated_camera.plugged_bus import find_unsupported_reason
+
+from benchmarks import camera_walk, demo_walk, farm_season, viewfinder
+from benchmarks.camera_walk import Driver
 from benchmarks.checkouts import Checkout, extract_commit, measure_by_turns
 from benchmarks.figures import Outcome, compare_runs
 from fieldcam.errors import InputError
@@ -17,12 +21,14 @@ from fieldcam.errors import InputError
 PARTS = "pair", "walk", "season", "viewfinder", "memory"
 
 
-def measure_part(part: str, base: Checkout, run_count: int) -> list[Outcome]:
+def measure_part(
+    part: str, base: Checkout, run_count: int, drivers: Sequence[Driver]
+) -> Iterable[Outcome]:
     """Measure the figures of one of the `PARTS`. The last two have only fixed limits."""
     if part == "pair":
         return measure_by_turns(demo_walk.time_pair, base, run_count)
     if part == "walk":
-        return demo_walk.compare_with(base, run_count)
+        return camera_walk.compare_with(base, run_count, drivers)
     if part == "season":
         return farm_season.compare_with(base, run_count)
     if part == "viewfinder":
@@ -35,9 +41,12 @@ def main() -> None:
     parser.add_argument("base", help="the commit to compare with")
     parser.add_argument("--runs", type=int, default=3, help="the runs behind each median")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
+    parser.add_argument("--cameras", nargs="+", type=Driver, choices=Driver, default=list(Driver))
     options = parser.parse_args()
     if options.runs < 1:
         parser.error("--runs must be at least 1")
+    if "walk" in options.only and (reason := find_unsupported_reason()):
+        parser.error(f"The walk's cameras cannot be emulated: {reason}")
     has_passed = True
     with TemporaryDirectory(prefix="bench-") as folder:
         try:
@@ -46,7 +55,7 @@ def main() -> None:
             parser.exit(error.exit_code, f"{error}\n")
         for part in options.only:
             sys.stderr.write(f"Measuring the {part}.\n")
-            for outcome in measure_part(part, base, options.runs):
+            for outcome in measure_part(part, base, options.runs, options.cameras):
                 sys.stdout.write(f"{outcome.format_line()}\n")
                 sys.stdout.flush()
                 has_passed &= outcome.has_passed

@@ -15,20 +15,14 @@ from timeit import repeat, timeit
 
 import numpy as np
 from PIL import Image
-from textual.events import Key
 
 import fieldcam
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import DataKind
-from fieldcam.ui.demo.app import DemoApp, DemoRun, run_demo
 from fieldcam.ui.demo.block import CALIBRATION
-from fieldcam.ui.tui.screens.base import FullScreen
-from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.workflows.walk import messages
-
-KEY, ANSWER = "~", "Pressed"
 
 
 def log_events(path: Path, listener: messages.Listener) -> messages.Listener:
@@ -47,20 +41,6 @@ def log_events(path: Path, listener: messages.Listener) -> messages.Listener:
 
 def use_sixel(folder: Path) -> None:
     os.environ.update(FIELDCAM_IMAGES="sixel", TERM="xterm-256color", XDG_STATE_HOME=str(folder))
-
-
-def play_demo(folder: Path) -> None:
-    """Run the demo, log its events, and answer `KEY` with a message on the screen."""
-    start = DemoRun.start_walk
-
-    def answer(app: DemoApp, event: Key) -> None:
-        if event.character == KEY and isinstance(app.screen, FullScreen):
-            app.screen.show_notice(Notice(f"{ANSWER} {monotonic()}"))
-
-    use_sixel(folder)
-    DemoApp.on_key = answer  # type: ignore[method-assign, assignment]
-    DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))  # type: ignore[method-assign, assignment]
-    run_demo(folder / "data", folder)
 
 
 def time_pair(frame: Path) -> None:
@@ -84,7 +64,7 @@ def time_forecast(data: Path) -> None:
 
 
 WORKLOADS: dict[str, Callable[[Path], None]] = {
-    workload.__name__: workload for workload in (play_demo, time_pair, build_tables, time_forecast)
+    workload.__name__: workload for workload in (time_pair, build_tables, time_forecast)
 }
 
 if __name__ == "__main__":

@@ -1,0 +1,271 @@
+"""Walk the demo's loops through the real drivers, from emulated cameras that follow the clock.
+
+The whole app runs in a terminal with sixel graphics. The hand aims until the pass starts, circles
+in seven seconds whatever the app does, turns away, and waits for the list. This needs umockdev.
+"""
+
+import math
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from functools import partial
+from itertools import chain
+from pathlib import Path
+from statistics import quantiles
+from tempfile import TemporaryDirectory
+from time import monotonic, process_time, thread_time
+
+import cv2
+import numpy as np
+import psutil
+from support.emulated_camera.bus import UsbBus
+from support.emulated_camera.plugged_bus import PluggedBus
+from support.emulated_camera.scenes import mosaic
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import Shape, make_emulated_rig
+from support.emulated_uvc import Camera, Format, VideoBus
+from support.recordings import FRAMES_PER_S, read_frames
+from support.terminals import Terminal
+
+from benchmarks import logged_walk
+from benchmarks.checkouts import Checkout, run_by_turns
+from benchmarks.demo_walk import list_times_s, read_log, read_terminal
+from benchmarks.figures import Figure, Outcome, Run, compare_runs
+from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
+from fieldcam.ui.demo.block import VISITS
+
+
+class Driver(StrEnum):
+    """An emulated camera."""
+
+    MODULE = "module"
+    ZED = "zed"
+    RIG = "rig"
+
+
+PREVIEW = Figure("time between analyzed previews", "ms")
+GAP = Figure("longest gap between them")
+SPREAD = Figure("farthest that the path is from a view", "degrees")
+WORKER_CPU = Figure("CPU time of the analysis worker per view")
+APP_CPU = Figure("CPU time of the other processes during a loop")
+EMULATOR_CPU = Figure("CPU time of the emulator during a loop")
+LIST = Figure("end of the loop to its list", goal=0.5)
+KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
+BROKEN = Figure("loops that are not one complete pass of eight views", "%", 1, limit=100 * 2 / 36)
+RATIOS_TO_090 = {
+    Driver.MODULE: {PREVIEW: 1 / 1.1, WORKER_CPU: 0.8, LIST: 1.0},
+    Driver.ZED: {PREVIEW: 0.5, GAP: 0.5, WORKER_CPU: 0.8, LIST: 1.0},
+    Driver.RIG: {PREVIEW: 0.5, GAP: 0.5, WORKER_CPU: 0.8, LIST: 0.7},
+}
+"""What streaming must gain over version 0.9.0, which requested each preview."""
+UNLIMITED = {APP_CPU: math.inf, EMULATOR_CPU: math.inf}
+"""These grow with the number of previews, and only explain the other figures."""
+MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
+
+
+@dataclass(frozen=True, slots=True)
+class Loop:
+    """What was measured of one loop."""
+
+    figures: Run
+    is_whole: bool
+    key_delays_s: list[float]
+
+
+class Hand:
+    """The position in the video, which moves on by the clock until it reaches a stop."""
+
+    def __init__(self) -> None:
+        self._clock_s = [monotonic()]
+        self._video_s = [0.0]
+
+    def move_to(self, video_s: float) -> float:
+        """Start moving on to a time of the video, and return when that will be reached."""
+        now_s = monotonic()
+        here_s = self._video_s[-1]
+        self._video_s += [here_s, video_s]
+        self._clock_s += [now_s, now_s + video_s - here_s]
+        return self._clock_s[-1]
+
+    def find_frame(self, time_s: float) -> int:
+        """Return the index of the frame that the camera saw at a time. Any thread may ask."""
+        clock_s = self._clock_s.copy()
+        return int(FRAMES_PER_S * np.interp(time_s, clock_s, self._video_s[: len(clock_s)]))
+
+
+@contextmanager
+def attach_camera(driver: Driver, video: Path, hand: Hand) -> Iterator[dict[str, str]]:
+    """Emulate a camera that sees a video, and yield the variables with which to find it."""
+    frames = read_frames(video)
+    if driver is Driver.RIG:
+        halves = (np.hsplit(frame[..., ::-1], 2) for frame in frames)
+        pairs = [(mosaic(left), mosaic(right)) for left, right in halves]
+        with PluggedBus(UsbBus()) as usb:
+            make_emulated_rig(
+                usb.bus, Shape.TWO_DEVICES, lambda _: pairs[hand.find_frame(monotonic())], Sensor()
+            ).plug()
+            yield usb.environment
+        return
+    if driver is Driver.ZED:
+        mode = Format(b"YUYV", 2880, 1080, 15)
+        contents = [cv2.cvtColor(frame, cv2.COLOR_BGR2YUV_YUYV).tobytes() for frame in frames]
+    else:
+        mode = Format(b"MJPG", 2880, 1080, 60)
+        quality = [cv2.IMWRITE_JPEG_QUALITY, 85]
+        contents = [cv2.imencode(".jpg", frame, quality)[1].tobytes() for frame in frames]
+    camera = Camera((mode,), speed_mbps=5000, has_controls=False)
+    camera.expose = lambda time_s, sequence, mode: contents[hand.find_frame(time_s)]  # type: ignore[method-assign]
+    with VideoBus() as bus:
+        bus.plug(camera)
+        yield bus.environment
+
+
+@dataclass(frozen=True, slots=True)
+class Operator:
+    """The person at a running app, whose log is in `folder`."""
+
+    terminal: Terminal
+    folder: Path
+    hand: Hand
+
+    def count(self, kind: str) -> int:
+        return (self.folder / "log").read_text().count(f'"{kind}"')
+
+    def watch(self, until_s: float, is_done: Callable[[], object] = lambda: False) -> bool:
+        """Read the screen until a time, and return whether `is_done` ended that early."""
+        while monotonic() < until_s:
+            if not read_terminal(self.terminal) and is_done():
+                return True
+        return False
+
+    def press_keys(self, until_s: float) -> list[float]:
+        """Press a key now and then until a time, and return how long each answer took."""
+        delays_s = []
+        while (pressed_s := monotonic()) < until_s:
+            self.terminal.press(logged_walk.KEY)
+            output = b""
+            while (
+                logged_walk.ANSWER.encode() not in output and monotonic() < pressed_s + LOST_KEY_S
+            ):
+                output = output[-20:] + read_terminal(self.terminal)
+            delays_s.append(monotonic() - pressed_s)
+            self.watch(min(monotonic() + KEY_EVERY_S, until_s))
+        return delays_s
+
+    def measure_cpu_s(self) -> dict[Figure, float]:
+        """Return the CPU times so far. The emulator is this process's other threads."""
+        cpu_s = {WORKER_CPU: 0.0, APP_CPU: 0.0, EMULATOR_CPU: process_time() - thread_time()}
+        app = psutil.Process(self.terminal.pid)
+        for process in (app, *app.children(recursive=True)):
+            with suppress(psutil.NoSuchProcess):
+                times = process.cpu_times()
+                is_worker = "fieldcam.worker.main" in process.cmdline()
+                cpu_s[WORKER_CPU if is_worker else APP_CPU] += times.user + times.system
+        return cpu_s
+
+    def is_listed(self) -> bool:
+        """Return whether every pass has ended, and every view has its result."""
+        has_ended = self.count("PassEnded") == self.count("PassStarted")
+        return has_ended and self.count("VerdictReady") == self.count("Saved")
+
+    def circle(self, origin_s: float) -> Loop:
+        """Scan the cluster whose pass begins at this time of the video."""
+        known = len(read_log(self.folder))
+        passes = self.count("PassStarted")
+        at_arrival = self.measure_cpu_s()
+        self.watch(self.hand.move_to(origin_s + PAN_S + AIM_S))
+        self.watch(monotonic() + AIMING_S, lambda: self.count("PassStarted") > passes)
+
+        at_start = self.measure_cpu_s()
+        start_s = monotonic()
+        end_s = start_s + LOOP_S
+        away_s = self.hand.move_to(origin_s + PASS_S - 1 / FRAMES_PER_S)
+        key_delays_s = self.press_keys(end_s)
+        at_end = self.measure_cpu_s()
+        self.watch(away_s)
+        assert self.watch(away_s + PATIENCE_S, self.is_listed), "The list has not come."
+        self.watch(monotonic() + 1)  # The screen loads the check.
+
+        log = read_log(self.folder)[known:]
+        previews_s = [at_s for at_s in list_times_s(log, "Analyzed") if start_s < at_s < end_s]
+        views_s = list_times_s(log, "Saved")
+        assert views_s, "No pass has started."
+        ends = [event for event in log if event["kind"] == "PassEnded"]
+        listed_s = max(list_times_s(log, "VerdictReady")[-1], ends[-1]["at_s"])
+        figures = {
+            PREVIEW: 1000 * LOOP_S / len(previews_s),
+            GAP: np.diff([start_s, *previews_s, end_s]).max(),
+            SPREAD: measure_spread_deg([at_s - start_s for at_s in views_s]),
+            WORKER_CPU: (self.measure_cpu_s()[WORKER_CPU] - at_arrival[WORKER_CPU]) / len(views_s),
+            APP_CPU: at_end[APP_CPU] - at_start[APP_CPU],
+            EMULATOR_CPU: at_end[EMULATOR_CPU] - at_start[EMULATOR_CPU],
+            LIST: listed_s - end_s,
+        }
+        is_whole = len(ends) == 1 and ends[0]["is_complete"] and ends[0]["views"] >= MIN_VIEWS
+        return Loop(figures, is_whole, key_delays_s)
+
+
+def measure_spread_deg(views_s: list[float]) -> float:
+    """Return how far the oval gets from the nearest view, given their times in the loop."""
+    path_deg = draw_oval_deg()
+    views_deg = np.array([follow_path_deg(path_deg, at_s / LOOP_S) for at_s in views_s])
+    return float(np.linalg.norm(path_deg[:, None] - views_deg, axis=2).min(axis=1).max())
+
+
+def walk_visit(driver: Driver, checkout: Checkout, folder: Path, index: int) -> list[Loop]:
+    """Start the app on the data in a folder, and walk the loops of one of the demo's visits."""
+    (folder / "log").write_text("")
+    hand = Hand()
+    command = logged_walk.__file__, folder, str(index)
+    with (
+        attach_camera(driver, VISITS[index].video, hand) as variables,
+        checkout.start_in_terminal(*command, variables=variables) as terminal,
+    ):
+        operator = Operator(terminal, folder, hand)
+        for kind in ("READY", "Analyzed"):
+            assert operator.watch(monotonic() + PATIENCE_S, partial(operator.count, kind)), kind
+        operator.watch(monotonic() + 1)
+        return [operator.circle(number * PASS_S) for number in range(len(VISITS[index].tag_ids))]
+
+
+def walk_block(driver: Driver, checkout: Checkout) -> list[Loop]:
+    """Walk the four loops of both visits."""
+    loops = []
+    with TemporaryDirectory() as folder:
+        for index in range(len(VISITS)):
+            loops += walk_visit(driver, checkout, Path(folder), index)
+    return loops
+
+
+def compare_loops(
+    driver: Driver, loops: list[Loop], base_loops: list[Loop], base_version: str
+) -> Iterator[Outcome]:
+    """Yield one camera's figures, which are medians over its loops, with their limits."""
+
+    def summarize_keys_ms(some: list[Loop]) -> list[float]:
+        delays_s = [delay_s for loop in some for delay_s in loop.key_delays_s]
+        return [1000 * quantiles(delays_s, n=20)[-1]]
+
+    outcomes = compare_runs([loop.figures for loop in loops], [loop.figures for loop in base_loops])
+    outcomes.append(Outcome(KEY_PRESS, summarize_keys_ms(loops), summarize_keys_ms(base_loops)))
+    ratios = UNLIMITED | (RATIOS_TO_090[driver] if base_version == "0.9.0" else {})
+    for outcome in outcomes:
+        named = replace(outcome.figure, name=f"{driver}: {outcome.figure.name}")
+        max_ratio = ratios.get(outcome.figure, outcome.max_ratio)
+        yield replace(outcome, figure=named, max_ratio=max_ratio)
+
+
+def compare_with(base: Checkout, run_count: int, drivers: Sequence[Driver]) -> Iterator[Outcome]:
+    """Walk with each camera, with the base and with this checkout by turns."""
+    are_whole = []
+    for driver in drivers:
+        runs, base_runs = run_by_turns(partial(walk_block, driver), base, run_count)
+        loops = list(chain(*runs))
+        base_loops = list(chain(*base_runs))
+        yield from compare_loops(driver, loops, base_loops, base.version)
+        whole, base_whole = (sum(loop.is_whole for loop in some) for some in (loops, base_loops))
+        sys.stderr.write(f"{driver}: {whole} of {len(loops)} loops are whole, base {base_whole}.\n")
+        are_whole += [loop.is_whole for loop in loops]
+    yield Outcome(BROKEN, [100 * are_whole.count(False) / len(are_whole)])
