@@ -12,13 +12,14 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
-from functools import lru_cache
 from itertools import islice
 from time import monotonic
+from typing import Self
 
 import cv2
 import numpy as np
 
+from fieldcam._util import system
 from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
 from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, USB3_HINT, UvcDevice, to_device_error
 from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
@@ -42,6 +43,8 @@ MAX_TIMESTAMP_AGE_S = 60.0
 DEFAULT_FPS = 30
 """The rate for which frames are kept if a camera lists none."""
 MAX_BAD_FRAMES = 6
+SEAM_CHECK_S = 1.0
+"""How often a preview is checked for a seam, which takes longer than all else. Every photo is."""
 FRAME_TIMEOUT_S = 3
 TARGET_LEVEL, LEVEL_TOLERANCE = 110.0, 1.35
 """The mean gray level of the image center, and the factor by which it may be off."""
@@ -72,40 +75,51 @@ class Frame:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class DecodedFrame:
-    """What the driver needs to know about an undamaged frame."""
+    """A complete frame, which may still be torn."""
 
-    small: ImageU8
-    """The (h, w, 3) first image in RGB, reduced by `PREVIEW_DOWNSAMPLE`."""
-    level: float
-    """The mean gray level at the center of the first image, where the operator aims."""
-    sharpness: float
-    """The sharpness there."""
+    frame: Frame
+    pixels: ImageU8
+    """(H, W, 2) YUYV or, from a JPEG, (H, W, 3) RGB."""
 
-
-@lru_cache(maxsize=BURST_FRAMES + 2)  # The frames around a photo were often previews.
-def decode_frame(frame: Frame, mode: Mode) -> DecodedFrame | None:
-    """Decode a frame of this mode, or return None if it is incomplete or torn."""
-    if not frame.data.size:
-        return None
-    width, height = mode.half_px
-    step = PREVIEW_DOWNSAMPLE
-    if mode.fourcc == "MJPG":
-        image = decode_complete_jpeg(frame.data.tobytes(), (mode.width_px, height))
-        if image is None:
+    @classmethod
+    def decode(cls, frame: Frame, mode: Mode) -> Self | None:
+        """Decode a frame of this mode, or return None if it is incomplete."""
+        if not frame.data.size:
             return None
-        # At half size, the edges of JPEG's blocks look less like a seam.
-        gray = cv2.resize(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY), None, fx=0.5, fy=0.5)
-        rows = image[::step, :width]
-    else:
-        pixels = frame.data.reshape(height, -1, 2)
-        gray = cv2.extractChannel(pixels, 0)
-        rows = np.asarray(cv2.cvtColor(pixels[::step, :width], cv2.COLOR_YUV2RGB_YUYV), np.uint8)
-    if has_seam(np.asarray(gray, np.uint8)):  # A seam would even look sharp.
-        return None
-    top, left = gray.shape[0] // 4, gray.shape[1] // 8
-    center = np.asarray(gray[top : 3 * top, left : 3 * left], np.uint8)
-    small = np.ascontiguousarray(rows[:, ::step])
-    return DecodedFrame(small, cv2.mean(center)[0], measure_sharpness(center))
+        if mode.fourcc != "MJPG":
+            return cls(frame, frame.data.reshape(mode.height_px, -1, 2))
+        pixels = decode_complete_jpeg(frame.data.tobytes(), (mode.width_px, mode.height_px))
+        return None if pixels is None else cls(frame, pixels)
+
+    def is_torn(self) -> bool:
+        """Return whether it has a seam, which would even look sharp."""
+        return has_seam(_to_gray(self.pixels))
+
+    def crop_center(self) -> ImageU8:
+        """Return the (h, w) gray center of the first image, where the operator aims."""
+        top, left = self.pixels.shape[0] // 4, self.pixels.shape[1] // 8
+        return _to_gray(self.pixels[top : 3 * top, left : 3 * left])
+
+    def measure_sharpness(self) -> float:
+        """Return the sharpness of that center."""
+        return measure_sharpness(self.crop_center())
+
+    def make_preview(self, mode: Mode) -> Preview:
+        """Return the small first image, in RGB."""
+        step = PREVIEW_DOWNSAMPLE
+        rows: cv2.typing.MatLike = self.pixels[::step, : mode.half_px[0]]
+        if mode.fourcc != "MJPG":
+            rows = cv2.cvtColor(rows, cv2.COLOR_YUV2RGB_YUYV)
+        left = np.ascontiguousarray(rows[:, ::step], np.uint8)
+        return Preview(left, step, None, mode.half_px, self.frame.timestamp_s)
+
+
+def _to_gray(pixels: ImageU8) -> ImageU8:
+    """Return the brightness of YUYV, or that of a JPEG at half size, which hides its blocks."""
+    if pixels.shape[2] == 2:
+        return np.asarray(cv2.extractChannel(pixels, 0), np.uint8)
+    gray = cv2.cvtColor(pixels, cv2.COLOR_RGB2GRAY)
+    return np.asarray(cv2.resize(gray, None, fx=0.5, fy=0.5), np.uint8)
 
 
 class ExposureControl:
@@ -164,11 +178,14 @@ class Stream:
     def __init__(self, device: UvcDevice, mode: Mode, max_exposure_us: float) -> None:
         os.environ["OPENCV_VIDEOIO_V4L_SELECT_TIMEOUT"] = str(FRAME_TIMEOUT_S)
         cv2.setNumThreads(1)  # The analysis needs the cores.
+        system.reuse_large_buffers()
         self._device = device
         self._mode = mode
         self._exposure: ExposureControl | None = None
         self._settled_number = 0
         """The number of the first frame that has the present exposure."""
+        self._intact_s = -math.inf
+        """The time of the last preview that was found to have no seam."""
         kept = max(math.ceil(MAX_PHOTO_DELAY_S * (mode.fps or DEFAULT_FPS)), BURST_FRAMES)
         self._frames: deque[Frame] = deque(maxlen=kept)
         self._error: Exception | None = None
@@ -198,15 +215,19 @@ class Stream:
             self.close = stack.pop_all().close
 
     def preview(self, after_s: float) -> Preview | None:
-        """Return the newest undamaged frame after a `time.monotonic` time, or None.
+        """Return the newest complete frame after a `time.monotonic` time, or None.
 
         This waits until any frame is that new, and also adjusts the exposure.
         """
         for frame in islice(reversed(self._wait_for_frames(after_s)), BURST_FRAMES):
-            if (decoded := decode_frame(frame, self._mode)) is not None:
-                self._adjust_exposure(frame, decoded.level)
-                size_px = self._mode.half_px
-                return Preview(decoded.small, PREVIEW_DOWNSAMPLE, None, size_px, frame.timestamp_s)
+            if (decoded := DecodedFrame.decode(frame, self._mode)) is None:
+                continue
+            if frame.timestamp_s - self._intact_s > SEAM_CHECK_S:
+                if decoded.is_torn():
+                    continue
+                self._intact_s = frame.timestamp_s
+            self._adjust_exposure(decoded)
+            return decoded.make_preview(self._mode)
         return None
 
     def select(self, at_s: float) -> Frame:
@@ -214,33 +235,34 @@ class Stream:
 
         Raises:
             LatePhotoError: If the frames of that time are no longer kept.
+            IncompleteFrameError: If they are all damaged.
         """
         with self._arrived:
             near = [frame for frame in self._frames if abs(frame.timestamp_s - at_s) <= BURST_S]
-        near.sort(key=lambda frame: abs(frame.timestamp_s - at_s))
-        sharpness = {}
-        for frame in near[:BURST_FRAMES]:
-            if (decoded := decode_frame(frame, self._mode)) is not None:
-                sharpness[frame] = decoded.sharpness
-        if not sharpness:
+        if not near:
             raise LatePhotoError
-        return max(sharpness, key=sharpness.__getitem__)
+        near.sort(key=lambda frame: abs(frame.timestamp_s - at_s))
+        complete = filter(None, (DecodedFrame.decode(frame, self._mode) for frame in near))
+        while burst := list(islice(complete, BURST_FRAMES)):
+            for decoded in sorted(burst, key=DecodedFrame.measure_sharpness, reverse=True):
+                if not decoded.is_torn():
+                    return decoded.frame
+        self._intact_s = -math.inf  # The next photo must be chosen by an intact preview.
+        raise self._make_damage_error(len(near))
 
     def capture(self, after_s: float) -> Frame:
         """Return the sharpest frame of a well-exposed burst after a `time.monotonic` time."""
         frames = self._iter_settled_frames(after_s)
-        frame, decoded = next(frames)
+        burst = [next(frames)]
         for _ in range(MAX_ADJUSTMENTS):
-            if not self._adjust_exposure(frame, decoded.level):
+            if not self._adjust_exposure(burst[0]):
                 break
-            frame, decoded = next(frames)
-        sharpness = {frame: decoded.sharpness}
-        ends_s = frame.timestamp_s + BURST_S
+            burst = [next(frames)]
+        ends_s = burst[0].frame.timestamp_s + BURST_S
         with suppress(IncompleteFrameError):  # One good frame is enough.
-            while len(sharpness) < BURST_FRAMES and frame.timestamp_s < ends_s:
-                frame, decoded = next(frames)
-                sharpness[frame] = decoded.sharpness
-        return max(sharpness, key=sharpness.__getitem__)
+            while len(burst) < BURST_FRAMES and burst[-1].frame.timestamp_s < ends_s:
+                burst.append(next(frames))
+        return max(burst, key=DecodedFrame.measure_sharpness).frame
 
     def check_connected(self) -> None:
         """Raise if the camera is gone. OpenCV does not notice that, nor report why it fails."""
@@ -284,7 +306,7 @@ class Stream:
                 self._arrived.wait()  # The reader reports a silent camera.
             raise self._error
 
-    def _iter_settled_frames(self, after_s: float) -> Iterator[tuple[Frame, DecodedFrame]]:
+    def _iter_settled_frames(self, after_s: float) -> Iterator[DecodedFrame]:
         """Yield the undamaged frames that began after a time and have the present exposure."""
         bad = 0
         while bad < MAX_BAD_FRAMES:
@@ -292,21 +314,24 @@ class Stream:
             after_s = frame.timestamp_s
             if frame.number < self._settled_number:
                 continue
-            if (decoded := decode_frame(frame, self._mode)) is None:
+            if (decoded := DecodedFrame.decode(frame, self._mode)) is None or decoded.is_torn():
                 bad += 1
             else:
-                yield frame, decoded
-        raise IncompleteFrameError(
-            f"{self._device.name} sent {bad} incomplete or torn frames.",
+                yield decoded
+        raise self._make_damage_error(bad)
+
+    def _make_damage_error(self, count: int) -> IncompleteFrameError:
+        return IncompleteFrameError(
+            f"{self._device.name} sent {count} incomplete or torn frames.",
             "Retake the photo. If this happens often, use a shorter cable and no hub.",
         )
 
-    def _adjust_exposure(self, frame: Frame, level: float) -> bool:
+    def _adjust_exposure(self, decoded: DecodedFrame) -> bool:
         """Correct the exposure by a frame's gray level, and return whether it has changed."""
-        if self._exposure is None or frame.number < self._settled_number:
+        if self._exposure is None or decoded.frame.number < self._settled_number:
             return False
         try:
-            has_changed = self._exposure.adjust(level)
+            has_changed = self._exposure.adjust(cv2.mean(decoded.crop_center())[0])
         except OSError as error:
             raise to_device_error(self._device.name, error) from error
         if has_changed:
