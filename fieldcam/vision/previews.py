@@ -20,12 +20,18 @@ from fieldcam.vision.tags import SHADOW_CURVES, TagHint, detect_tags
 
 HINT_PREVIEWS, HINT_SIDES = 16, 1.5
 """For how many previews, and within how many of its sides, a tag is sought where it last was."""
+WHOLE_SEARCH_EVERY = 3
+"""While one tag is in view and alone, only every so many previews are searched for others."""
 FLOW_WIDTH_PX = 360
 MAX_CORNERS, MIN_CORNERS = 200, 12
 MAX_ROUND_TRIP_PX = 1.0
 """A corner that is tracked forward and back must return to within this distance."""
 PYRAMID_LEVELS = (3, 1)
 """Coarse levels follow a pan. Without them, a cluster is found in front of a racing background."""
+WINDOW_PX = (16, 16)
+"""OpenCV vectorizes the flow in rows of eight pixels, and is slow for any remainder."""
+FLOW_CRITERIA = cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, 12, 0.02
+"""A corner that has not converged after this many steps is rarely right after more."""
 MIN_COHERENT_CORNERS = 8
 """If fewer corners move as a neighbor does, the camera has turned too fast to follow.
 
@@ -42,6 +48,7 @@ CENTER_CORNERS = 15
 """This many corners nearest to the image center stand for the cluster."""
 EPIPOLAR_PX = 0.5
 """A corner that is farther from its epipolar line is on a moving leaf, or was tracked wrongly."""
+MAX_RANSAC_ROUNDS = 100
 MAX_DEG_PER_PARALLAX = 2500.0
 """Foliage gives 400 to 1500° per image width of parallax. Far more is an error, as wind causes."""
 
@@ -55,6 +62,8 @@ class PreviewSequence:
         self._keyframe: ImageU8 | None = None
         """The last image before the motion was lost, until it is matched or a tag is aimed at."""
         self._keyframe_age = 0
+        self._lone_previews = 0
+        """The number of previews in a row that have shown exactly one tag."""
         self._hints: deque[TagHint | None] = deque(maxlen=HINT_PREVIEWS)
 
     def analyze(
@@ -71,7 +80,11 @@ class PreviewSequence:
             tag_size_mm: The side of a tag's black square.
         """
         hint = next(filter(None, reversed(self._hints)), None)
+        # A phone's import is in no hurry, and compares all tags of every frame.
+        if hint is not None and self._finds_motion and self._lone_previews % WHOLE_SEARCH_EVERY:
+            hint = replace(hint, is_alone=True)
         tags = detect_tags(gray, camera and camera.subsample(step), tag_size_mm, hint)
+        self._lone_previews = self._lone_previews + 1 if len(tags) == 1 else 0
         seen = PreviewResult(tags, camera)
         if self._before is not None and self._before.shape == gray.shape:
             seen = replace(seen, motion=estimate_motion(self._before, gray, camera, tags))
@@ -169,7 +182,9 @@ def _estimate_turn_deg(
     matrix = np.array(
         [(focal_px, 0, scale * camera.cx_px), (0, focal_px, scale * camera.cy_px), (0, 0, 1)]
     )
-    essential, _ = cv2.findEssentialMat(start, end, matrix, cv2.USAC_MAGSAC, 0.999, EPIPOLAR_PX)
+    essential, _ = cv2.findEssentialMat(
+        start, end, matrix, cv2.USAC_MAGSAC, 0.99, EPIPOLAR_PX, MAX_RANSAC_ROUNDS
+    )
     if essential is None or not np.isfinite(essential).all():
         return np.zeros(3)
     # The other solution is half a turn away.
@@ -214,7 +229,14 @@ def _find_coherent(start: Floats, end: Floats) -> BoolMask:
 
 def _track(first: ImageU8, second: ImageU8, corners: Floats, levels: int) -> Floats:
     """Return where (N, 1, 2) corners of one image are in another, with NaN for the lost ones."""
+    # OpenCV spends no time on a corner that is outside the image.
     found, is_found, _ = cv2.calcOpticalFlowPyrLK(
-        first, second, np.nan_to_num(corners), corners.copy(), winSize=(15, 15), maxLevel=levels
+        first,
+        second,
+        np.nan_to_num(corners, nan=-1e4),
+        corners.copy(),
+        winSize=WINDOW_PX,
+        maxLevel=levels,
+        criteria=FLOW_CRITERIA,
     )
     return np.where(is_found[..., None], found, np.float32(np.nan))

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from statistics import median
 from typing import Protocol
 
 import cv2
@@ -78,6 +79,8 @@ class TagHint:
     """None if any tag will do."""
     region: Region | None = None
     """Where it is worth a thorough search. None is everywhere."""
+    is_alone: bool = False
+    """Whether the rest of the image needs no search if the tag is in its region."""
 
 
 def is_refinable(corners_px: Floats) -> bool:
@@ -138,12 +141,14 @@ def _sample(patch: FloatMap, points: Floats) -> Floats:
 
 def _fit_line(points: Floats, strength: Floats) -> Floats:
     """Fit a line to the strong edge points, discarding the worst 20%."""
-    clear = strength > np.median(strength) / 2
+    # On so few values, NumPy's median and quantile take ten times as long as sorting.
+    clear = strength > median(strength.tolist()) / 2
     if clear.sum() < 4:
         return np.full(3, np.nan)
     line = _total_least_squares(points[clear])
     distances = np.abs(points[clear] @ line[:2] + line[2])
-    return _total_least_squares(points[clear][distances <= np.quantile(distances, 0.8)])
+    limit = np.sort(distances)[int(0.8 * (len(distances) - 1))]
+    return _total_least_squares(points[clear][distances <= limit])
 
 
 def _total_least_squares(points: Floats) -> Floats:
@@ -286,6 +291,10 @@ def _search(gray: ImageU8) -> list[Detection]:
 
 def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
     """Search the image coarsely, and thoroughly only around what that finds or fails to find."""
+    if hint.is_alone:
+        nearby = _search_region(gray, hint.region)
+        if any(detection.tag_id == hint.id for detection in nearby):
+            return nearby
     decimation = 4.0 if min(gray.shape) >= LARGE_IMAGE_PX else 2.0
     lifted = np.asarray(cv2.LUT(gray, COMMON_SHADOW_CURVE), np.uint8)
     found: list[Detection] = []
