@@ -218,7 +218,7 @@ class CaptureMachine:
         """
         if self._pass is not None or self._tag_id not in self._analyzing:
             return False
-        if self._orbit is None:
+        if self._orbit is None or self._orbit.is_suspended:
             return not self._aim.seen.tags
         return self._orbit.has_stopped and not self._orbit.has_panned
 

@@ -11,6 +11,7 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from time import monotonic
 
@@ -247,6 +248,10 @@ class BackgroundTables:
         """Update a block's tables after a pause that lets the screen redraw, unless closed."""
         if not self._closed.wait(TABLES_DELAY_S):
             update_tables(self._store, block, self._closed.is_set)
+
+    def load_tracker(self) -> None:
+        """Import the tracker in the background. SciPy would take a second from the first loop."""
+        self._executor.submit(self._run, partial(import_module, "fieldcam.tracking.tracker"))
 
     def prepare(self, season: StoredSeason, tag_id: int) -> None:
         """Track a cluster's earlier visits in the background, as its scan begins.

@@ -357,6 +357,7 @@ class LiveWalk:
                 # The state has a field of its own for the calibration problem.
                 self._camera_notes = tuple(note for note in notes if note != self._uncalibrated)
                 self._notify(event)
+                self._tables.load_tracker()
             case _:
                 self._notify(event)
 
