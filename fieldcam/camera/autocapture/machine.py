@@ -26,8 +26,8 @@ MAX_PASSES, MAX_FAILURES = 2, 2
 """The complete passes of one stay, and the failed photos in a row, before the operator must ask."""
 SLOW_SAVE_S = 1.0
 """If a photo is not saved after this long, the operator is asked to wait."""
-MAX_MISSED_PREVIEWS = 32
-"""After this many previews without a frame, about 4 s, the camera may point anywhere."""
+MAX_MISSED_PREVIEWS = 40
+"""After this many previews without a frame, about 5 s, the camera may point anywhere."""
 
 
 class PhotoRole(Enum):

@@ -68,8 +68,8 @@ MAX_PAUSE_S = 1.8
 """A longer stop ends a complete pass. An incomplete one waits for the movement to go on."""
 AWAY_S, UNREAD_S, MAX_LOOP_S = 0.5, 16.0, 25.0
 """How long the camera may point elsewhere, the tag may be unreadable, and a loop may take."""
-SUSPENDED_S = 4.0
-"""How long a pass waits while it is unknown where the camera points."""
+SUSPENDED_S = 5.0
+"""How long a pass waits while it is unknown whether the camera points at its cluster."""
 GAP_S = 0.75
 """A hand can reach another cluster in this time, so only a certain match bridges a longer gap."""
 
@@ -291,7 +291,11 @@ class Orbit:
         self._near_s = aim.time_s
         """When the camera last pointed near the cluster."""
         self._drift = np.zeros(2)
-        """The pan since the tag was last read, or infinity if the tag was off center then."""
+        """The pan since the tag was last read."""
+        self._is_centered = True
+        """Whether the tag was near the image center then."""
+        self._aimed_s = aim.time_s
+        """When the camera last pointed near the cluster, after such a central reading."""
         self._pan = np.zeros(2)
         """The pan since the last photo."""
         self._lost_previews = 0
@@ -336,7 +340,8 @@ class Orbit:
         center. After it was seen to point at another tag, a smaller pan takes it off target.
 
         If its motion is lost there, the orbit is suspended. It goes on when the tag is read, or
-        when a preview matches the last one that was followed.
+        when a preview matches the last one that was followed. An aim that has only wandered, so
+        that the tag is still in view, gets as much time to come back.
         """
         tag = aim.seen.find_tag(self.tag_id)
         self._tag = tag
@@ -345,7 +350,7 @@ class Orbit:
         self._pan_since_order = self._pan_since_order + aim.pan
         if (aimed := aim.seen.aimed or tag) is not None:
             self._has_rival = aimed.id != self.tag_id
-        if aim.time_s - self._near_s > SUSPENDED_S:
+        if aim.time_s - self._aimed_s > SUSPENDED_S:
             self.is_on_target = False
             self.has_left = True
             return
@@ -362,8 +367,10 @@ class Orbit:
         else:
             self._lost_previews += 1
             self.is_on_target = False
-            # A steady aim at another tag starts its pass, which must not wait for this one.
-            self.has_left = aim.tag is not None and aim.tag.id != self.tag_id and aim.is_steady
+        # A steady aim at another tag starts its pass, which must not wait for this one.
+        is_at_other = aim.tag is not None and aim.tag.id != self.tag_id and aim.is_steady
+        if is_at_other and (self.is_suspended or not self._is_centered):
+            self.has_left = True
 
     def _follow(self, aim: Aim, pan: Floats, turn_deg: Floats) -> None:
         """Advance by the (2,) pan and the (3,) turn since the last preview that was followed."""
@@ -375,17 +382,18 @@ class Orbit:
             self._drift = self._drift + pan
         else:
             self._orientation.correct(tag, aim.is_resting)
-            is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
+            self._is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
             self._read_s = aim.time_s
-            # Infinity keeps the camera off target until the tag is read near the center again.
-            self._drift = np.full(2, 0.0 if is_centered else np.inf)
+            self._drift = np.zeros(2)
         self.direction_deg = self._orientation.direction_deg
         drift = float(np.hypot(*self._drift))
         is_near = drift < LEFT_PAN
         may_mean_rival = self._has_rival and (self.has_panned or drift > MOVED_PAN)
-        self.is_on_target = is_near and not may_mean_rival
+        self.is_on_target = is_near and self._is_centered and not may_mean_rival
         if is_near:
             self._near_s = aim.time_s
+        if is_near and self._is_centered:
+            self._aimed_s = aim.time_s
         self.has_left = aim.time_s - self._near_s > AWAY_S or aim.time_s - self._read_s > UNREAD_S
         if math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
             self._mark_deg = self.direction_deg

@@ -608,3 +608,16 @@ def test_suspended_pass_does_not_delay_the_next(
     hand = operator.hand
     operator.play(hand.hold(1), hand.swing(22, 1), fault(hand.walk_to(NEXT)), hand.hold(0.375))
     assert operator.tags == [TAG, TAG, NEXT]
+
+
+def test_aim_that_wanders_with_the_tag_in_view_takes_no_view_and_keeps_the_pass(
+    operator: Operator,
+) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1))
+    for seen, time_s in hand.swing(22, 1):
+        aside = tag(TAG, hand.range_mm, hand.yaw_deg, aside_mm=110)
+        operator.play(iter([(replace(seen, tags=(aside,)), time_s)]))
+    assert len(operator.photos) == 1
+    operator.play(hand.swing(58, 3), hand.stay())
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, len(operator.photos), True)]
