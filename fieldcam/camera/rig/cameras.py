@@ -146,12 +146,7 @@ class RigCamera:
         self.features.is_available(START)
 
     def fire(self) -> None:
-        """Trigger once. If the acknowledgment is lost, the frames show whether it fired.
-
-        A rig that loses power from its flash disconnects before it acknowledges, so the connection
-        is checked just beforehand.
-        """
-        self.ping()
+        """Trigger once. If the acknowledgment is lost, the frames show whether it fired."""
         self.fired_s = time.monotonic()
         with suppress(CameraUnresponsiveError), self._camera.registers.without_retries():
             self.features.execute(FIRE)

@@ -8,7 +8,6 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
-from enum import Enum, auto
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
 from threading import Event
@@ -18,28 +17,19 @@ import numpy as np
 
 from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import (
-    FeatureSetting,
-    adjust,
-    plan_line_off,
-    plan_strobe,
-    plan_sync,
-)
+from fieldcam.camera.rig.lighting import REFUSALS, LightingSwitch
 from fieldcam.camera.rig.monitors import IdleTimer, ShutterWatch, is_line_high
 from fieldcam.camera.rig.opening import OpenRig
 from fieldcam.camera.rig.pairing import FramePair, Side, SideFrame, to_raw_pair
 from fieldcam.camera.rig.settings import SOFTWARE
 from fieldcam.errors import (
     CameraPowerError,
-    CameraRefusedError,
     CameraUnpluggedError,
     CaptureTimeoutError,
     DeviceError,
-    FeatureAccessError,
     FlashError,
     IncompleteFrameError,
     LatePhotoError,
-    MissingFeatureError,
 )
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 from fieldcam.types.images import BAYER_CELLS
@@ -64,7 +54,6 @@ The margin allows `SLICE_S` for the other camera to give up, plus delays on a bu
 MAX_CAMERAS = 2
 MAX_MISSED_PREVIEWS = 2
 """This many previews in a row may time out before the camera counts as lost."""
-_REFUSALS = MissingFeatureError, FeatureAccessError, CameraRefusedError
 log = logging.getLogger(__name__)
 LOGGER_NAME = "fieldcam.camera.rig"
 MAX_LOG_BYTES = 1 << 20
@@ -190,13 +179,6 @@ def make_preview_image(image: ImageU8, pixel_format: PixelFormat) -> tuple[Image
     return np.stack([red, mean_green.astype(np.uint8), blue], axis=-1), step
 
 
-class Lighting(Enum):
-    """The light source of the next exposure."""
-
-    FLASH = auto()
-    DAY = auto()
-
-
 @dataclass(slots=True)
 class _PreviewState:
     """The exposure state learned from previews."""
@@ -207,8 +189,6 @@ class _PreviewState:
     possible: bool = True
     missed: int = 0
     """The number of previews in a row that timed out."""
-    is_right_idle: bool = False
-    """Whether previews do not trigger the right camera."""
 
 
 class UsbStereoRig:
@@ -225,7 +205,7 @@ class UsbStereoRig:
         self._settings = settings
         self._aiming = _PreviewState(settings.preview_us)
         self._streaming = False
-        self._light = Lighting.FLASH
+        self._lighting = LightingSwitch(self._rig)
         self._flashed_s = float("-inf")
         self._triggers = 0
         self._watch: ShutterWatch | None = None
@@ -248,13 +228,15 @@ class UsbStereoRig:
         """
         with self._lock:
             rig = self._wake()
-            self._switch_to_flash(rig)
+            self._lighting.use_flash()
             charging_s = self._flashed_s + self._settings.flash_pause_s - time.monotonic()
             time.sleep(max(0.0, min(charging_s, deadline_s)))
             if at_s is not None and time.monotonic() - at_s > MAX_PHOTO_DELAY_S:
                 raise LatePhotoError
             taken_at = datetime.now().astimezone()
             with self._exposing(rig):
+                # A rig that loses power from its flash disconnects before it acknowledges.
+                rig.leader.ping()
                 pair = acquire_pair(rig, self._pool, deadline_s)
             self._check_flash(pair)
             self._triggers += 1
@@ -269,14 +251,14 @@ class UsbStereoRig:
             if self._settings.trigger != SOFTWARE or not self._aiming.possible:
                 return None
             try:
-                self._switch_to_daylight(rig)
-            except _REFUSALS as error:
+                self._lighting.use_daylight(self._aiming.exposure_us)
+            except REFUSALS as error:
                 log.warning("no preview: %s", error.message)
                 self._aiming.possible = False
                 return None
             if (frame := self._acquire_left(rig, deadline_s)) is None:
                 return None
-            self._adjust_preview_exposure(rig, frame)
+            self._adjust_preview_exposure(frame)
             small, step = make_preview_image(frame.image, frame.pixel_format)
             height, width = frame.image.shape[:2]
             is_ready = self._flash_is_ready(rig)
@@ -331,7 +313,7 @@ class UsbStereoRig:
         self._idle_timer.reset()
         if self._rig is None:
             self._rig = self._open_cameras()
-            self._light = Lighting.FLASH
+            self._lighting = LightingSwitch(self._rig)
         if not self._streaming:
             self._rig.start()
             self._streaming = True
@@ -359,34 +341,6 @@ class UsbStereoRig:
         if watch is not None:
             watch.close()
 
-    def _switch_to_daylight(self, rig: OpenRig) -> None:
-        """Disable the flash and, if possible, the right camera, and expose the left for longer."""
-        if self._light is Lighting.DAY:
-            return
-        left = rig.cameras[0]
-        features = rig.leader.features
-        adjust(features, plan_line_off(features, self._settings.strobe_line))
-        self._light = Lighting.DAY
-        adjust(left.features, [FeatureSetting("ExposureTime", self._aiming.exposure_us)])
-        self._aiming.is_right_idle = False
-        if len(rig.cameras) > 1 and rig.leader is left:
-            with suppress(*_REFUSALS):
-                adjust(features, plan_line_off(features, self._settings.sync_line))
-                self._aiming.is_right_idle = True
-
-    def _switch_to_flash(self, rig: OpenRig) -> None:
-        """Undo `_switch_to_daylight`."""
-        if self._light is Lighting.FLASH:
-            return
-        left, *others = rig.cameras
-        adjust(left.features, [FeatureSetting("ExposureTime", self._settings.exposure_us)])
-        adjust(rig.leader.features, plan_strobe(self._settings))
-        for right in others:
-            adjust(rig.leader.features, plan_sync(self._settings))
-            right.discard_frames()  # Switching its line may have triggered it.
-            rig.pairing.restart()  # Only the left camera has counted the previews.
-        self._light = Lighting.FLASH
-
     def _acquire_left(self, rig: OpenRig, deadline_s: float) -> SideFrame | None:
         """Expose the left image, and return None if it is damaged, or missing for a short time."""
         left, *others = rig.cameras
@@ -395,7 +349,7 @@ class UsbStereoRig:
                 if not others:  # One camera always sends both images.
                     frame = acquire_pair(rig, self._pool, deadline_s).left
                 else:
-                    if not self._aiming.is_right_idle:
+                    if not self._lighting.is_right_idle:
                         others[0].discard_frames()
                     ((frame,),) = acquire_frames(rig, [left], self._pool, deadline_s)
         except IncompleteFrameError:
@@ -427,12 +381,12 @@ class UsbStereoRig:
             after_s = time.monotonic() - rig.leader.fired_s - self._settings.exposure_us / 1e6
             rig.pairing.restart()
             self._log_condition(f"{type(error).__name__}: {error.message}")
-            lit = self._light is Lighting.FLASH and rig.leader.fired_s > fired_before_s
+            lit = self._lighting.is_flash_on and rig.leader.fired_s > fired_before_s
             if lit and isinstance(error, CameraUnpluggedError) and after_s < POWER_LOST_S:
                 raise _make_power_error() from error
             raise
         finally:
-            if self._light is Lighting.FLASH:
+            if self._lighting.is_flash_on:
                 self._flashed_s = rig.leader.fired_s
 
     def _check_flash(self, pair: FramePair) -> None:
@@ -449,15 +403,12 @@ class UsbStereoRig:
                 "Wait for it to charge, check its power and cable, and retake the photo.",
             )
 
-    def _adjust_preview_exposure(self, rig: OpenRig, left: SideFrame) -> None:
+    def _adjust_preview_exposure(self, left: SideFrame) -> None:
         """Record the daylight level from a preview and adapt the preview exposure to it."""
         mean = measure_brightness(left.image)
         before_us = self._aiming.exposure_us
         self._aiming.per_us = mean / before_us
-        exposure_us = next_exposure_us(before_us, mean)
-        if exposure_us != before_us:
-            self._aiming.exposure_us = exposure_us
-            adjust(rig.cameras[0].features, [FeatureSetting("ExposureTime", exposure_us)])
+        self._aiming.exposure_us = next_exposure_us(before_us, mean)
 
     def _log_condition(self, occasion: str) -> None:
         """Log each camera's temperature, link errors and frame counts, labeled `occasion`."""

@@ -63,6 +63,8 @@ class AdjustmentResult:
     """The values read back from the camera, by label."""
     warnings: list[str] = field(default_factory=list)
     """A warning for each adjustment that failed."""
+    changes: list[tuple[str, Value]] = field(default_factory=list)
+    """The writes that have the same effect from the same state, without any of the checks."""
 
 
 def adjust(features: NodeMap, wanted: Sequence[FeatureSetting]) -> AdjustmentResult:
@@ -76,7 +78,7 @@ def adjust(features: NodeMap, wanted: Sequence[FeatureSetting]) -> AdjustmentRes
         if setting.need is Need.IF_PRESENT and not features.is_available(setting.name):
             continue
         try:
-            written, found = _set(features, setting)
+            written, found = _set(features, setting, done.changes)
         except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
             if setting.need is Need.MUST:
                 raise
@@ -99,13 +101,21 @@ def _prefix_entry(wanted: FeatureSetting, message: str) -> str:
     return f"{wanted.selector[1]}: {message}"
 
 
-def _set(features: NodeMap, wanted: FeatureSetting) -> tuple[Value, Value]:
-    """Apply one adjustment after its selector, and return the values written and read back."""
+def _set(
+    features: NodeMap, wanted: FeatureSetting, changes: list[tuple[str, Value]]
+) -> tuple[Value, Value]:
+    """Apply one adjustment after its selector, and return the values written and read back.
+
+    If that changes the feature, its writes are appended to `changes`.
+    """
+    selection = []
     if wanted.selector is not None and features.is_available(wanted.selector[0]):
         selector, entry = wanted.selector
         offered = features.list_choices(selector)
         usable = (choice for choice in (entry, *wanted.alternative_entries) if choice in offered)
-        features.write(selector, next(usable, entry))
+        entry = next(usable, entry)
+        features.write(selector, entry)
+        selection.append((selector, entry))
     name = wanted.name
     value = wanted.value
     if wanted.alternative_values and features.is_available(name):
@@ -115,6 +125,7 @@ def _set(features: NodeMap, wanted: FeatureSetting) -> tuple[Value, Value]:
     if is_readable and _is_close(found := features.read(name), value):
         return value, found
     features.write(name, value)
+    changes.extend([*selection, (name, value)])
     return value, features.read(name) if is_readable else value
 
 
