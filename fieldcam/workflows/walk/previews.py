@@ -23,7 +23,7 @@ FRAME_S, IDLE_FRAME_S = 0.125, 1.0
 """The time between frames: normally, and when the camera is put down."""
 WAITING_SLOWDOWN = 2.5
 """Frames are this much rarer while the operator waits for a list, which needs the cores."""
-MAX_WAITING_VIEWS = 2
+MAX_WAITING_VIEWS = 1
 """With more views awaiting analysis, the screen gets only every other frame."""
 LIVE_S = 1.8
 """How long a frame may look live. It is longer than any time between frames."""
