@@ -21,7 +21,9 @@ from fieldcam.vision.tags import SHADOW_CURVES, TagHint, detect_tags
 HINT_PREVIEWS, HINT_SIDES = 16, 1.5
 """For how many previews, and within how many of its sides, a tag is sought where it last was."""
 WHOLE_SEARCH_EVERY = 3
-"""While one tag is in view and alone, only every so many previews are searched for others."""
+"""While no other tag is in view, only every so many previews get the whole search."""
+NOWHERE = TagHint(region=Region(0, 0, 0, 0))
+"""This leaves only the coarse search, which finds any tag that is not small or shaded."""
 FLOW_WIDTH_PX = 360
 MAX_CORNERS, MIN_CORNERS = 200, 12
 MAX_ROUND_TRIP_PX = 1.0
@@ -62,8 +64,8 @@ class PreviewSequence:
         self._keyframe: ImageU8 | None = None
         """The last image before the motion was lost, until it is matched or a tag is aimed at."""
         self._keyframe_age = 0
-        self._lone_previews = 0
-        """The number of previews in a row that have shown exactly one tag."""
+        self._quiet_previews = 0
+        """The number of previews in a row with no tag, or only the one that is aimed at."""
         self._hints: deque[TagHint | None] = deque(maxlen=HINT_PREVIEWS)
 
     def analyze(
@@ -81,11 +83,12 @@ class PreviewSequence:
         """
         hint = next(filter(None, reversed(self._hints)), None)
         # A phone's import is in no hurry, and compares all tags of every frame.
-        if hint is not None and self._finds_motion and self._lone_previews % WHOLE_SEARCH_EVERY:
-            hint = replace(hint, is_alone=True)
+        if self._finds_motion and self._quiet_previews % WHOLE_SEARCH_EVERY:
+            hint = NOWHERE if hint is None else replace(hint, is_alone=True)
         tags = detect_tags(gray, camera and camera.subsample(step), tag_size_mm, hint)
-        self._lone_previews = self._lone_previews + 1 if len(tags) == 1 else 0
         seen = PreviewResult(tags, camera)
+        has_other_tag = any(tag is not seen.aimed for tag in tags)
+        self._quiet_previews = 0 if has_other_tag else self._quiet_previews + 1
         if self._before is not None and self._before.shape == gray.shape:
             seen = replace(seen, motion=estimate_motion(self._before, gray, camera, tags))
             seen = replace(seen, relocalization=self._relocalize(gray, seen))

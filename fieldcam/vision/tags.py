@@ -291,13 +291,11 @@ def _search(gray: ImageU8) -> list[Detection]:
 
 def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
     """Search the image coarsely, and thoroughly only around what that finds or fails to find."""
-    if hint.is_alone:
-        nearby = _search_region(gray, hint.region)
-        if any(detection.tag_id == hint.id for detection in nearby):
-            return nearby
+    found = _search_region(gray, hint.region) if hint.is_alone else []
+    if any(detection.tag_id == hint.id for detection in found):
+        return found
     decimation = 4.0 if min(gray.shape) >= LARGE_IMAGE_PX else 2.0
     lifted = np.asarray(cv2.LUT(gray, COMMON_SHADOW_CURVE), np.uint8)
-    found: list[Detection] = []
     for coarse in (*_detect_clear(gray, decimation), *_detect_clear(lifted, decimation)):
         if _is_new(coarse, found):
             side_px = np.ptp(coarse.corners, axis=0).max()
@@ -305,7 +303,8 @@ def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
             found += [
                 detection for detection in _search_region(gray, around) if _is_new(detection, found)
             ]
-    if not any(hint.id in (None, detection.tag_id) for detection in found):
+    is_missing = not any(hint.id in (None, detection.tag_id) for detection in found)
+    if is_missing and not hint.is_alone:
         found += [
             detection
             for detection in _search_region(gray, hint.region)
