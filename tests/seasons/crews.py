@@ -15,6 +15,7 @@ from unittest.mock import patch
 from support.checking import Checker
 from support.factories.clusters import Pose
 from support.gestures import ARC, HALF_LOOP, LOOPS
+from support.hand import cover, stall
 from support.requests import SHOOT, Command, Request, ask, do
 from support.sync import Laptop
 from support.walks.live import WalkHarness
@@ -556,9 +557,25 @@ class WalkingCrew(Crew):
             self.tell(scene.tag_id, f"draws {name}")
             self._aim(scene)
             walk.play(walk.hand.hold(1.25))
+            if Behavior.LAG in orchard.behaviors:
+                self._disturb_pass(scene.tag_id)
             walk.play(walk.hand.trace(gestures[name], 1 if name == "an arc" else 4))
+            walk.saving_s = 0.0
             walk.play(walk.hand.stay())
         self._wait()
+
+    def _disturb_pass(self, tag_id: int) -> None:
+        """Cause one of the faults that a pass must survive."""
+        hand = self.walk.hand
+        if tag_id % 3 == 0:
+            self.tell(tag_id, "a leaf covers the lens for a second")
+            self.walk.play(cover(hand.hold(1)))
+        elif tag_id % 3 == 1:
+            self.tell(tag_id, "the camera stalls for two seconds")
+            self.walk.play(stall(cover(hand.hold(2))))
+        else:
+            self.tell(tag_id, "the hand moves on while each photo is saved")
+            self.walk.saving_s = 0.25
 
     def _fail(self, tag_id: int) -> bool:
         """Make some attempts that must leave a cluster to do, and return whether there were any."""

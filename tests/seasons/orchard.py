@@ -57,6 +57,7 @@ class Behavior(Enum):
     """The camera is unplugged during a loop, or only stops sending frames."""
     FULL_DISK = auto()
     LAG = auto()
+    """Results come late, and a pass meets a slow disk, a stalled camera or a covered lens."""
     FAILED_ANALYSIS = auto()
     NO_FRUIT = auto()
     HIDDEN_FRUITLET = auto()
