@@ -158,4 +158,4 @@ def get_cache_name() -> str:
 def expect_view(tag_id: int, scans: Sequence[ScanInput]) -> Expectation:
     """Return what a walk knows before the next view of the last of these scans."""
     listed = list_fruitlets(track_fruitlets(scans), scans[-1].day)
-    return Expectation(tag_id, cluster_mm=listed.cluster_mm)
+    return listed.build_expectation(tag_id, is_followed=True)

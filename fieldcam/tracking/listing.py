@@ -41,7 +41,9 @@ MAX_UNUSED_VIEWS = 5
 CLUSTER_RADIUS_MM = 28.0
 """A faint detection this near the cluster's center may be one of its fruitlets."""
 WIDE_VIEW = 3
-"""This view of a pass is searched in full, in case the first ones misled."""
+"""This view of a pass is searched in full, if the first ones may have found a neighbor."""
+AGREED_FRUITLETS = 3
+"""Two views that share this many fruitlets near the tag have found its cluster."""
 ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
 LOOP_VIEWS = 7
@@ -86,7 +88,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         row = _list_fruitlet(track, scan, dict(_predict_outlines(position, reconstruction)))
         if day in track.visits and (lookalike := track.visits[day].may_be) is not None:
             row = replace(row, may_be=numbers[lookalike])
-        place_mm = _locate_in_last_view(position, reconstruction)
+        place_mm = _locate_in_last_view(position.center_mm if position else None, reconstruction)
         rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
 
     positions = list(position_estimates.values())
@@ -100,11 +102,15 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     is_disputed = scan.confirmation is not None and scan.confirmation.is_disputed
     unlisted = _find_unlisted(scan, rows, _find_center_mm(reconstruction, positions))
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
-    is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
+    cluster_mm = None if ambiguity else _locate_cluster_by_tag(reconstruction, positions)
+    if len(used_views) + 1 == WIDE_VIEW and not _is_located_surely(cluster_mm, rows, used_views):
+        cluster_mm = None
+    center_mm = None if cluster_mm is None else _find_center_mm(reconstruction, positions)
     listed = FruitletList(
         fruitlets=tuple(rows),
         used=used_ids,
-        cluster_mm=None if is_next_view_wide else _locate_cluster_by_tag(reconstruction, positions),
+        cluster_mm=cluster_mm,
+        place_mm=_locate_in_last_view(center_mm, reconstruction),
         source=scan.source,
         ambiguity=ambiguity,
         outcome=outcome,
@@ -307,14 +313,26 @@ def _predict_outlines(
         yield view.id, Ellipse((x, y), width_px, width_px, 0.0)
 
 
+def _is_located_surely(
+    cluster_mm: tuple[float, float, float] | None,
+    rows: Sequence[ListedFruitlet],
+    views: Sequence[View],
+) -> bool:
+    """Return whether the first views of a pass agree on a cluster, which is near its tag."""
+    if not all(view.result.expectation.is_followed for view in views):
+        return False  # Single photos need not be aimed at the cluster.
+    is_near_tag = cluster_mm is not None and math.hypot(*cluster_mm) < NEARBY_MM
+    return is_near_tag and sum(len(row.refs) > 1 for row in rows) >= AGREED_FRUITLETS
+
+
 def _locate_in_last_view(
-    position: PositionEstimate | None, reconstruction: Reconstruction
+    point_mm: F64 | None, reconstruction: Reconstruction
 ) -> tuple[float, float, float] | None:
-    """Return a fruitlet's center in mm, in the last usable view's camera frame, if it has both."""
-    if position is None or not reconstruction.poses:
+    """Map a (3,) point of the reconstruction to the last usable view's camera frame, if any."""
+    if point_mm is None or not reconstruction.poses:
         return None
     _, pose = reconstruction.poses[-1]
-    x, y, z = pose.apply(position.center_mm).round(2).tolist()
+    x, y, z = pose.apply(point_mm).round(2).tolist()
     return x, y, z
 
 

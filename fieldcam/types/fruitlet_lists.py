@@ -6,6 +6,7 @@ from enum import StrEnum
 from fieldcam.types.blocks import Answer, EntryId
 from fieldcam.types.fruitlets import Presence, Sighting, SizeSource
 from fieldcam.types.images import Ellipse
+from fieldcam.types.results import Expectation
 
 FIRST_VISIT_VIEWS = 3
 """The separate angles that a first visit needs, because nobody knows what is hidden."""
@@ -195,6 +196,15 @@ class FruitletList:
     """Whether a person has confirmed its members, which locks them."""
     is_complete: bool = False
     """Whether a person has said that the cluster has no other fruit."""
+    place_mm: tuple[float, float, float] | None = None
+    """The cluster's center in the last usable view's camera frame, if `cluster_mm` is known."""
+
+    def build_expectation(self, tag_id: int | None, is_followed: bool) -> Expectation:
+        """Return what its views know about the next, which may follow them within a pass."""
+        place_mm = self.place_mm if is_followed else None
+        return Expectation(
+            tag_id, cluster_mm=self.cluster_mm, is_followed=is_followed, place_mm=place_mm
+        )
 
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""

@@ -354,6 +354,8 @@ class Expectation:
     """The cluster's center in the tag's frame, if an earlier view of this scan located it."""
     is_followed: bool = False
     """Whether the preview was following this cluster, so that any other tag is a neighbor's."""
+    place_mm: tuple[float, float, float] | None = None
+    """The cluster's center in the camera's frame at the scan's last view, unless it is doubted."""
 
     @property
     def untagged(self) -> bool:

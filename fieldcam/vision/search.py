@@ -57,6 +57,10 @@ SHIFT_FRACTION = 1 / 3
 """
 KNOWN_REACH_MM = 56.0
 """Half the side of the square around a known cluster. It allows for a card that has swung."""
+LAST_PLACE_REACH_MM = 75.0
+"""The same in a view without the tag, where it must allow for the wandering of the hand."""
+MAX_RANGE_CHANGE = 0.15
+"""The fraction by which the range may change between views. The stereo search covers about 0.25."""
 AIM_REACH_MM = 50.0
 """Half the side of the square around the aiming point, which is searched if it is near the tag."""
 
@@ -140,6 +144,11 @@ class AnalysisTask:
     def select_region(self, tag: TagPose | None) -> Region:
         """Return the region of the left image to search."""
         size_px = self.pair.size_px
+        if (place_mm := self._get_last_place_mm(tag)) is not None:
+            # The hand keeps bringing the cluster back to the center.
+            x, y = (self.calibration.project(np.array(place_mm)) + np.array(size_px) / 2) / 2
+            square = Region.around([(x, y)], LAST_PLACE_REACH_MM * self.estimate_px_per_mm(None))
+            return square.intersect(Region.whole(*size_px))
         if self.searches_center(tag) and not self.searches_whole_image:
             return get_center_region(self.calibration, *size_px)
         if self.searches_whole_image or tag is None:
@@ -148,6 +157,17 @@ class AnalysisTask:
             return known
         anchor = replace(tag, center_px=self.center_px or tag.center_px)
         return get_tag_region(anchor, self.calibration, *size_px)
+
+    def _get_last_place_mm(self, tag: TagPose | None) -> tuple[float, float, float] | None:
+        """Return where the last view had the cluster, if that must stand in for the tag."""
+        is_needed = self.searches_center(tag) and not self.searches_whole_image
+        return self.expectation.place_mm if is_needed else None
+
+    def _get_range_mm(self, tag: TagPose | None) -> float | None:
+        """Return the tag's range, or else the cluster's in the last view, or None."""
+        if (place_mm := self._get_last_place_mm(tag)) is not None:
+            return place_mm[2]
+        return None if tag is None else tag.range_mm
 
     def _locate_known_cluster(self, tag: TagPose) -> Region | None:
         """Return the square around a cluster that an earlier view located, if it is in view."""
@@ -162,9 +182,9 @@ class AnalysisTask:
         return inside if 2 * min(inside.width, inside.height) > square.width else None
 
     def estimate_px_per_mm(self, tag: TagPose | None) -> float:
-        """Return the resolution at the tag's range, or else at the range that operators aim for."""
+        """Return the resolution at the cluster's range, or else at the one that is aimed for."""
         best = self.calibration.working_range.best
-        range_mm = (tag and tag.range_mm) or best.interpolate_mm(0.5)
+        range_mm = self._get_range_mm(tag) or best.interpolate_mm(0.5)
         return max(self.calibration.px_per_mm(range_mm), MIN_PX_PER_MM)
 
     def plan_second_pass(self, first: AnalysisResult) -> Self | None:
@@ -172,8 +192,14 @@ class AnalysisTask:
 
         A known cluster that was not where the card said is sought around the tag. Otherwise the
         region moves toward fruitlets that were cut off, except after a RETAKE verdict: if the tag's
-        cluster is out of view, a second pass could size a neighboring one.
+        cluster is out of view, a second pass could size a neighboring one. A view without the tag
+        is searched as if nothing were known, unless it has fruit at about the last view's range.
         """
+        if (place_mm := self._get_last_place_mm(first.tag)) is not None:
+            ranges_mm = filter(None, (fruitlet.range_mm for fruitlet in first.fruitlets))
+            if any(abs(range_mm / place_mm[2] - 1) < MAX_RANGE_CHANGE for range_mm in ranges_mm):
+                return None
+            return replace(self, expectation=replace(self.expectation, place_mm=None))
         if first.tag is None or self.searches_whole_image:
             return None
         cut = [
@@ -192,7 +218,7 @@ class AnalysisTask:
     ) -> DisparityWindow:
         """Compute the disparity around the detections, or a coarse map if there is no range."""
         bound = compute_max_disparity(self.calibration)
-        range_mm = None if tag is None else tag.range_mm
+        range_mm = self._get_range_mm(tag)
         if self.searches_whole_image:
             likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
             return match_whole(self.pair, matcher, bound, likely_px)

@@ -20,7 +20,7 @@ from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Expectation, SavedCapture, Verdict
-from fieldcam.types.fruitlet_lists import NextStep
+from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.worker.protocol import Analyze
@@ -164,8 +164,8 @@ def plan_analysis(
     if tag_read is not None and capture.facts.last(events.TagCorrected):
         # The operator has said which cluster it is, so accept whichever tag it shows.
         tag_id = tag_read
-    cluster_mm = season.load_list(tag_id, capture.day).cluster_mm if is_next_view else None
+    listed = season.load_list(tag_id, capture.day) if is_next_view else FruitletList()
     # Version 0.5.0 stored `is_followed` only with the result.
     results = capture.facts.all(events.Analyzed)
     is_followed = capture.taken.is_followed or any(result.is_followed for result in results)
-    return Analyze(saved, Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed))
+    return Analyze(saved, listed.build_expectation(tag_id, is_followed))

@@ -34,7 +34,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import SpanPx
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.search import compute_search_radius_px, get_tag_region
+from fieldcam.vision.search import compute_search_radius_px, get_center_region, get_tag_region
 from fieldcam.vision.segmentation import Detections
 from fieldcam.vision.stages import Parameters
 from fieldcam.vision.stereo import RaftMatcher, match_region
@@ -329,6 +329,21 @@ def test_later_view_is_searched_around_its_cluster_and_else_around_the_tag(
     (known, *retried), usual = segmenter.regions, get_tag_region(tag_pose(), CAMERA, 1440, 1080)
     assert known.width * known.height < 0.5 * usual.width * usual.height
     assert retried == [usual] * (passes - 1)
+
+
+@pytest.mark.parametrize(("last_range_mm", "passes"), [(420.0, 1), (300.0, 2)])
+def test_view_without_its_tag_is_searched_at_the_last_place_and_else_widely(
+    last_range_mm: float, passes: int
+) -> None:
+    drawn = draw(NEAR)
+    (pipeline, _), segmenter = opened(drawn), FakeSegmenter(drawn)
+    pipeline.stages = replace(pipeline.stages, segmenter=segmenter, read_tags=FakeTagDetector(()))
+    expectation = Expectation(17, is_followed=True, place_mm=(40.0, 0.0, last_range_mm))
+    result = pipeline.analyze(coordinate_pair(), CAMERA, expectation)
+    sizes_mm = [fruitlet.diameter_mm for fruitlet in result.fruitlets]
+    assert sizes_mm == pytest.approx([fruit.diameter_mm for fruit in NEAR], abs=0.2)
+    usual = get_center_region(CAMERA, 1440, 1080)
+    assert [region == usual for region in segmenter.regions] == [False, True][:passes]
 
 
 def test_expected_tag_is_chosen_among_several() -> None:

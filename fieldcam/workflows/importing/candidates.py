@@ -19,7 +19,7 @@ from fieldcam.storage.store.store import StoreReader
 from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
-from fieldcam.types import Expectation, Exposure, Presence, Reason, ReasonCode, SavedCapture, Status
+from fieldcam.types import Exposure, Presence, Reason, ReasonCode, SavedCapture, Status
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import PassFrame, SavedPass
 from fieldcam.types.pass_results import FittedView
@@ -285,15 +285,13 @@ class PassAnalyzer:
         """
         done = replace(new, found=replace(new.found, shots=()), origins=())
         if new.found.loop is not None:  # A phone's pass is analyzed whole.
-            return replace(new, results=(self._analyze_view(new, 0, None),))
+            return replace(new, results=(self._analyze_view(new, 0, FruitletList()),))
         failure = None
         for index, shot in enumerate(new.found.shots):
             views = done.load_views()
             _check_halves(new, list(views))
             try:
-                name = self._analyze_view(
-                    new, index, _list_without_history(views, new.day).cluster_mm
-                )
+                name = self._analyze_view(new, index, _list_without_history(views, new.day))
             except WorkerStoppedError:
                 raise
             except AnalysisError as error:
@@ -306,16 +304,14 @@ class PassAnalyzer:
             raise failure
         return done
 
-    def _analyze_view(
-        self, new: NewPass, index: int, cluster_mm: tuple[float, float, float] | None
-    ) -> str:
+    def _analyze_view(self, new: NewPass, index: int, listed: FruitletList) -> str:
         """Analyze one view unless its result is cached, and return the result file's name."""
         shot = new.found.shots[index]
         key = self.build_cache_key(new, shot)
         name = (new.cache.get(key) or b"").decode(errors="replace")
         if name and new.cache.has(name):
             return name
-        expected = Expectation(new.tag_id, cluster_mm=cluster_mm, is_followed=new.is_filmed)
+        expected = listed.build_expectation(new.tag_id, is_followed=new.is_filmed)
         for attempt in range(1, MAX_ATTEMPTS + 1):
             try:
                 result = self.wait(self.service.submit(new.files[index], expected))
