@@ -281,6 +281,9 @@ class CaptureMachine:
 
     def press(self) -> None:
         """Take one photo of the current cluster as soon as the camera can, unless it is lost."""
+        if self._orbit is not None and self._orbit.is_suspended:
+            self._end_pass()  # The photo may show any cluster, so it must not be one of its views.
+            self._orbit = None
         self._is_pressed = self._camera is not CameraState.LOST
 
     def cancel_press(self) -> bool:
@@ -461,7 +464,8 @@ class CaptureMachine:
             self._pass.advance()
             if self._is_saving_slowly:
                 self._pass.orbit.restart_pause()
-            if self._pass.has_ended and self.in_flight is None:
+            # The photo in flight may still change whether the movement is over.
+            if self._pass.orbit.has_left or (self._pass.has_ended and self.in_flight is None):
                 self._end_pass()
         if self._pass is None and self._orbit is not None and self._orbit.has_left:
             self._orbit = None
@@ -653,8 +657,9 @@ class CaptureMachine:
         tag_id = ended.orbit.tag_id
         if ended.is_complete:
             self._passes_by_tag[tag_id] += 1
-            self._has_tried = True
-            self._retaking = None
+            if tag_id == self._tag_id:  # A key may have moved on while its last view was saved.
+                self._has_tried = True
+                self._retaking = None
             # Its views await their results until the caller says otherwise.
             self._analyzing |= {tag_id}
         self._orders.append(PassEnded(tag_id, ended.views, ended.is_complete))

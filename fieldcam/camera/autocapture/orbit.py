@@ -52,6 +52,8 @@ BLURRING_PAN_PER_S = 0.4
 """In image widths. A view waits while the cluster crosses the image faster than this."""
 LEFT_PAN, MOVED_PAN = 0.35, 0.15
 """The pans, in image widths, that take the center off a cluster, and that may reach a neighbor."""
+BLIND_PAN = 1.0
+"""The pan that ends a suspended pass. A smaller one may be that of a leaf before the lens."""
 TAG_WEIGHT = 0.6
 """The weight of the tag's direction against the image motion. A small tag's pose is noisy."""
 CARD_SWING_DEG = 25.0
@@ -292,10 +294,12 @@ class Orbit:
         """When the camera last pointed near the cluster."""
         self._drift = np.zeros(2)
         """The pan since the tag was last read."""
-        self._is_centered = True
-        """Whether the tag was near the image center then."""
+        self._offset_mm = 0.0
+        """How far the tag was from the image's center line then."""
+        self._blind_pan = np.zeros(2)
+        """The part of the pan that was measured since the orbit was suspended."""
         self._aimed_s = aim.time_s
-        """When the camera last pointed near the cluster, after such a central reading."""
+        """When the camera last pointed near the cluster, with its tag last read near the center."""
         self._pan = np.zeros(2)
         """The pan since the last photo."""
         self._lost_previews = 0
@@ -366,6 +370,8 @@ class Orbit:
             self._follow(aim, aim.pan, aim.turn_deg)
         else:
             self._lost_previews += 1
+            self._blind_pan += np.nan_to_num(aim.pan, posinf=0)
+            self.has_left = bool(np.hypot(*self._blind_pan) > BLIND_PAN)
             self.is_on_target = False
         # A steady aim at another tag starts its pass, which must not wait for this one.
         is_at_other = aim.tag is not None and aim.tag.id != self.tag_id and aim.is_steady
@@ -377,18 +383,20 @@ class Orbit:
         if self.is_suspended:
             self._moved_s = aim.time_s  # Nothing shows that the camera has stopped meanwhile.
         self._lost_previews = 0
+        self._blind_pan = np.zeros(2)
         self._orientation.turn(turn_deg)
         if (tag := self._tag) is None:
             self._drift = self._drift + pan
         else:
             self._orientation.correct(tag, aim.is_resting)
-            self._is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
+            self._offset_mm = aim.seen.measure_offset_mm(tag)
             self._read_s = aim.time_s
             self._drift = np.zeros(2)
         self.direction_deg = self._orientation.direction_deg
         drift = float(np.hypot(*self._drift))
         is_near = drift < LEFT_PAN
         may_mean_rival = self._has_rival and (self.has_panned or drift > MOVED_PAN)
+        may_mean_rival |= self._offset_mm > AIM_MM and drift > MOVED_PAN
         self.is_on_target = is_near and self._is_centered and not may_mean_rival
         if is_near:
             self._near_s = aim.time_s
@@ -398,6 +406,10 @@ class Orbit:
         if math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
             self._mark_deg = self.direction_deg
             self._moved_s = aim.time_s
+
+    @property
+    def _is_centered(self) -> bool:
+        return self._offset_mm < 1.25 * AIM_MM
 
     @property
     def stopped_s(self) -> float:

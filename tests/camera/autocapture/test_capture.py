@@ -621,3 +621,27 @@ def test_aim_that_wanders_with_the_tag_in_view_takes_no_view_and_keeps_the_pass(
     assert len(operator.photos) == 1
     operator.play(hand.swing(58, 3), hand.stay())
     assert operator.heard == [PassStarted(TAG), PassEnded(TAG, len(operator.photos), True)]
+
+
+def test_glimpse_of_the_old_tag_on_the_way_to_a_neighbor_takes_no_view(operator: Operator) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(22, 1), cover(hand.walk_to(None)))
+    hand.neighbor = tag(TAG, yaw_deg=-18, aside_mm=85)
+    operator.play(stall(hand.hold(FRAME_S)), hand.walk_to(None, pan=0.3))
+    operator.scan()
+    assert operator.tags == [TAG, TAG]
+
+
+def test_presses_cannot_complete_a_suspended_pass(operator: Operator) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(22, 1), cover(hand.walk_to(None)))
+    for _ in range(3):
+        operator.machine.press()
+        operator.obey()
+    assert operator.heard[1:] == [PassEnded(TAG, 2, False)]
+
+
+def test_long_pan_after_a_blur_ends_the_pass_at_once(operator: Operator) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(80, 2), cover(hand.hold(0.25)), hand.walk_to(None, 1.5))
+    assert operator.heard[1:] == [PassEnded(TAG, ARC_VIEWS, True)]

@@ -108,6 +108,15 @@ def test_slow_disk_holds_the_next_photo_back_and_says_so(walk: SteppedWalk) -> N
     assert (get_cue(walk).guide, list_ends(walk)) == (Guide.CIRCLE, [])
 
 
+def test_press_at_the_next_cluster_is_filed_there_despite_a_slow_disk(walk: SteppedWalk) -> None:
+    walk.saving_s = 3.0
+    walk.play(walk.hand.swing(20, 0.5), walk.hand.walk_to(NEXT), walk.hand.hold(1))
+    walk.saving_s = 0.0
+    walk.send(SHOOT)
+    walk.play(walk.hand.hold(2))
+    assert [capture.tag_id for capture in walk.harness.captures][:3] == [TAG, TAG, NEXT]
+
+
 def test_full_disk_ends_the_pass_with_its_saved_views(walk: SteppedWalk) -> None:
     walk.play(walk.hand.swing(20, 0.5))
     with patch.object(Store, "save", side_effect=StorageFullError("The disk is full.")):
