@@ -31,7 +31,7 @@ from fieldcam.types.aiming import Guide, PreviewResult, RingSource
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.previews import PreviewFeed
-from fieldcam.workflows.walk.shutter import PhotoOutcome, Shutter, ShutterCallbacks
+from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S, PhotoOutcome, Shutter, ShutterCallbacks
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ class CaptureLoop:
         self._feed = feed
         self._check_date = check_date
         self._wake = wake
-        self._lock = threading.RLock()
+        self._lock = threading.Condition()
         self._machine = CaptureMachine(WalkRoute())  # Loading the route may take a while.
         self._events: deque[CaptureEvent] = deque()
         self._is_walk_behind = False
@@ -102,6 +102,7 @@ class CaptureLoop:
                 yield self._machine
             finally:
                 self._execute_orders()
+                self._lock.notify_all()
 
     def pop_events(self) -> Iterator[CaptureEvent]:
         """Yield and remove the events that the walk has not handled. Only its thread may do so."""
@@ -139,6 +140,9 @@ class CaptureLoop:
         """End any pass, save the photo in flight and stop. The walk must still handle events."""
         with self.lock_machine() as machine:
             machine.set_live(False)
+            if (photo := machine.in_flight) and photo.is_followed and machine.is_busy:
+                # A press reaches the camera only after this automatic photo is saved.
+                self._lock.wait_for(lambda: machine.in_flight is not photo, CLOSE_TIMEOUT_S)
         self._shutter.close()
         self._feed.close()
 

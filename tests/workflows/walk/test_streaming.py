@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import numpy as np
 import pytest
-from support.factories.cues import make_preview
+from support.factories.cues import make_preview, tag
 from support.hand import Frames, stall
 from support.requests import SHOOT, START_PREVIEW
 from support.walks.live import PATIENCE_S, ScriptedPreviews, WalkHarness, open_walk_harness
@@ -23,6 +23,7 @@ from fieldcam.storage.journal.events import PassRecorded
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
+from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.text.walk import build_band
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.previews import PreviewFeed
@@ -165,6 +166,20 @@ def test_frames_keep_coming_while_the_disk_or_the_tracker_is_busy(
                 harness.listener.next(messages.Previewed)
         finally:
             may_go_on.set()
+
+
+def test_quitting_saves_a_press_that_waits_behind_an_automatic_photo(harness: WalkHarness) -> None:
+    harness.previews.tags = (tag(TAG),)
+    harness.start()
+    closing = threading.Thread(target=harness.live.close)
+    with harness.camera.held():
+        harness.send(START_PREVIEW)
+        harness.listener.until(lambda state: state.camera is CameraState.EXPOSING)
+        harness.send(SHOOT)
+        closing.start()
+        closing.join(0.2)
+    closing.join()
+    assert [capture.taken.is_followed for capture in harness.captures] == [True, False]
 
 
 def test_slow_analysis_gets_only_the_newest_frame() -> None:
