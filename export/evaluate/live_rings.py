@@ -53,7 +53,7 @@ def read_walk(
             expected = Expectation(tag_ids[index], is_followed=True)
             result = load_pipeline().analyze(pair, camera.calibration, expected)
             views[index] = View(str(index), result)
-        frames.append(LiveFrame(time_s, image, PREVIEW_STEP, seen.motion))
+        frames.append(LiveFrame(time_s, image, PREVIEW_STEP, seen.motion, seen.central_tag))
     return frames, views
 
 

@@ -169,6 +169,12 @@ class PreviewResult:
             return None
         return nearest if sum(tag.id == nearest.id for tag in self.tags) == 1 else None
 
+    @property
+    def central_tag(self) -> TagPose | None:
+        """The tag with a pose that is nearest to the image's center line, however far that is."""
+        posed = (tag for tag in self.tags if tag.rotation is not None)
+        return min(posed, key=self.measure_offset_mm, default=None)
+
     def build_gauge(self) -> RangeGauge | None:
         """Return the range of the tag that is aimed at, or None if it is unknown."""
         tag = self.aimed

@@ -1,28 +1,30 @@
 """Following a list's fruitlets through the live frames, for display only.
 
-The fruitlets of a cluster turn as one body, by the turn that `previews.py` finds between frames.
-Only the body's shift is then unknown, and all fruitlets' templates vote on it. So a leaf cannot
-drag one ring away, and a fruitlet that comes out from behind one is found again. The matches also
-correct the turn, whose errors would add up.
+The fruitlets of a cluster move as one body. From one frame to the next, that is expected to move as
+its tag does, or else by the turn and the pan that `previews.py` finds. All fruitlets' templates
+then vote on its shift. So a leaf cannot drag one ring away, and a fruitlet that comes out from
+behind one is found again. The matches also correct the turn, whose errors would add up.
+
+A fruitlet has a ring only while it is matched. In daylight, half of the other rings would be wrong.
 
 A view's result arrives seconds after its frame, and catches up through the frames since.
 """
 
 import math
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 import cv2
 import numpy as np
 
-from fieldcam.types import Floats, ImageU8
-from fieldcam.types.aiming import ImageMotion, LiveRing, RingSource
+from fieldcam.types import Floats, ImageU8, TagPose
+from fieldcam.types.aiming import ImageMotion, LiveRing, RingFruitlet, RingSource
 from fieldcam.types.images import as_rgb
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.vision.calibration.rectification import CalibratedCamera
 from fieldcam.vision.templates import (
-    FRUIT_PX,
     LOST_DIFFERENCE,
     Image,
     compare_template,
@@ -31,15 +33,21 @@ from fieldcam.vision.templates import (
 )
 
 HISTORY_FRAMES = 56
-"""About six seconds of frames. A result that is older than these gets no rings."""
-SEARCH_RADIUS, AGREEMENT_RADIUS = 1.0, 0.3
-"""How far the body's shift is searched, and each fruitlet's own match from it, in fruit widths."""
-TEMPLATE_MOMENTUM = 0.85
+"""Seven seconds of frames. A result that is older than these gets no rings."""
+MAX_OFFSET_S = 0.2
+"""A view that is farther in time from every frame gets no rings."""
+FRUIT_PX = 12
+"""Frames are reduced until a fruit is this wide. The search grows with its fourth power."""
+TEMPLATE_SCALE = 0.9
+"""A template covers this much of its fruit's width, because the background changes in a loop."""
+TAG_SEARCH_RADIUS, SEARCH_RADIUS, AGREEMENT_RADIUS = 0.8, 1.7, 0.3
+"""In fruit widths: the search for the shift with the tag and without, and then for each match."""
+MAX_TAG_MISFIT_DEG = 12.0
+"""If the tag's turn is farther from the image's, its card has swung or its pose has flipped."""
+TEMPLATE_MOMENTUM = 0.6
 """The weight of the earlier frames in a template."""
-MAX_LONE_FRAMES = 6
-"""One template alone may be on a leaf, so after this many frames, a second must agree with it."""
-MAX_UNMATCHED_FRAMES = 16
-"""A fruitlet that no template has found for longer loses its ring until it is found again."""
+MIN_MATCHES = 2
+"""One template alone may be on a leaf."""
 TURN_SD_DEG, MATCH_SD = 2.0, 0.1
 """The error of the turn between two frames, and that of a match in fruit widths."""
 SWAY_GAIN = 0.2
@@ -55,6 +63,8 @@ class LiveFrame(NamedTuple):
     image: ImageU8
     step: int
     motion: ImageMotion | None
+    tag: TagPose | None = None
+    """The tag that is nearest to the image center, with its pose."""
 
 
 class RingFollower:
@@ -70,96 +80,138 @@ class RingFollower:
     ) -> tuple[LiveRing, ...]:
         """Return the rings of the latest list in the next frame, or none if they may be wrong."""
         self._frames.append(frame)
-        new_frames = [frame]
         # A view that found no fruit has not changed the list, and has no templates to offer.
         is_empty = source is not None and not any(fruit.is_detected for fruit in source.fruitlets)
         if source != self._source and not is_empty:
             self._source = source
-            self._body = None
-            times_s = [earlier.time_s for earlier in self._frames]
-            if source is not None and camera is not None and source.time_s in times_s:
-                first, *new_frames = list(self._frames)[times_s.index(source.time_s) :]
-                self._body = _Body(source, first, camera)
+            self._body = None if source is None or camera is None else self._start(source, camera)
         if self._body is None:
             return ()
-        for new_frame in new_frames:
-            self._body.advance(new_frame)
+        for later in self._frames:
+            if later.time_s > self._body.frame.time_s:
+                self._body.advance(later)
         return self._body.list_rings()
+
+    def _start(self, source: RingSource, camera: CalibratedCamera) -> "_Body | None":
+        """Place a view's fruitlets in the nearest frame, or return None if no frame is near."""
+        nearest = min(self._frames, key=lambda frame: abs(frame.time_s - source.time_s))
+        offset_s = nearest.time_s - source.time_s
+        if abs(offset_s) > MAX_OFFSET_S:
+            return None
+        centers_mm = np.array([fruitlet.center_mm for fruitlet in source.fruitlets])
+        # Most photos are taken between two previews, while the hand moves on.
+        for before, after in pairwise(self._frames):
+            if before.time_s < source.time_s < after.time_s:
+                moved_mm = _move_with_tag(centers_mm, before, after)
+                if moved_mm is None:
+                    moved_mm = _move_with_image(centers_mm, after.motion, camera)
+                centers_mm += (moved_mm - centers_mm) * offset_s / (after.time_s - before.time_s)
+        return _Body(source.fruitlets, centers_mm, nearest, camera)
+
+
+def _move_with_tag(centers_mm: Floats, before: LiveFrame, after: LiveFrame) -> Floats | None:
+    """Move (N, 3) points as the tag has between two frames, or return None if that is unsure."""
+    if before.tag is None or after.tag is None or before.tag.id != after.tag.id:
+        return None
+    rotation = np.array(after.tag.rotation) @ np.array(before.tag.rotation).T
+    turn_deg = np.degrees(cv2.Rodrigues(rotation)[0].ravel())
+    if after.motion and math.dist(turn_deg, after.motion.turn_deg) > MAX_TAG_MISFIT_DEG:
+        return None
+    from_tag_mm = centers_mm - np.array(before.tag.translation_mm)
+    return np.asarray(from_tag_mm @ rotation.T + np.array(after.tag.translation_mm))
+
+
+def _move_with_image(
+    centers_mm: Floats, motion: ImageMotion | None, camera: CalibratedCamera
+) -> Floats:
+    """Turn and pan (N, 3) points by the image motion, if that is known."""
+    if motion is None:
+        return centers_mm.copy()
+    pivot_mm = centers_mm.mean(axis=0)
+    width_mm = camera.calibration.width_px / camera.calibration.px_per_mm(float(pivot_mm[2]))
+    moved_mm = _turn(centers_mm, np.radians(motion.turn_deg), pivot_mm)
+    moved_mm[:, :2] += width_mm * np.array(motion.pan)
+    return moved_mm
+
+
+def _turn(centers_mm: Floats, vector_rad: Floats, pivot_mm: Floats) -> Floats:
+    rotation, _ = cv2.Rodrigues(vector_rad)
+    return np.asarray((centers_mm - pivot_mm) @ rotation.T + pivot_mm)
 
 
 class _Body:
     """The fruitlets of one list, as a rigid body that moves through the frames."""
 
-    def __init__(self, source: RingSource, frame: LiveFrame, camera: CalibratedCamera) -> None:
-        self._fruitlets = source.fruitlets
+    def __init__(
+        self,
+        fruitlets: Sequence[RingFruitlet],
+        centers_mm: Floats,
+        frame: LiveFrame,
+        camera: CalibratedCamera,
+    ) -> None:
+        self.frame = frame
+        """The frame in whose camera's coordinates the centers are."""
+        self._fruitlets = fruitlets
         self._camera = camera
-        self._centers_mm = np.array([fruitlet.center_mm for fruitlet in self._fruitlets])
+        self._centers_mm = centers_mm
         px_per_mm = camera.calibration.px_per_mm(float(self._centers_mm[:, 2].mean()))
         sizes_mm = [fruitlet.diameter_mm or TYPICAL_DIAMETER_MM for fruitlet in self._fruitlets]
         self._widths_px = px_per_mm * np.array(sizes_mm)
         # Templates are matched in frames that are smaller than the full image by this factor.
-        self._step = frame.step * max(int(np.median(self._widths_px) / frame.step / FRUIT_PX), 1)
-        self._shift_px = np.zeros(2)
-        """How far the body has moved in the full image, apart from its turn."""
-        self._velocity_px = np.zeros(2)
-        self._lone_frames = 0
-        self._unmatched_frames = np.zeros(len(self._fruitlets), int)
-        self._is_found = True
+        self._step = max(float(np.median(self._widths_px)) / FRUIT_PX, frame.step)
         image = self._reduce(frame)
         self._templates = {
-            index: cut_template(image, center_px, self._widths_px[index] / self._step)
+            index: self._cut_template(image, index, center_px)
             for index, center_px in enumerate(self._locate_px() / self._step)
             if self._fruitlets[index].is_detected
         }
+        self._matched = list(self._templates)
+        """The indices of the fruitlets that were found in the frame."""
 
     def list_rings(self) -> tuple[LiveRing, ...]:
-        if not self._is_found:
+        if len(self._matched) < min(len(self._templates), MIN_MATCHES):
             return ()
         rings = []
         for index, (x, y) in enumerate(self._locate_px().tolist()):
-            if self._unmatched_frames[index] <= MAX_UNMATCHED_FRAMES:
+            if index in self._matched:
                 fruitlet = self._fruitlets[index]
                 width_px = float(self._widths_px[index])
                 rings.append(LiveRing(fruitlet.number, (x, y), width_px, fruitlet.diameter_mm))
         return tuple(rings)
 
     def advance(self, frame: LiveFrame) -> None:
-        """Turn the body, find its shift, and update the templates of the fruitlets that agree."""
-        if frame.motion is not None:
-            self._turn(np.radians(frame.motion.turn_deg), self._centers_mm.mean(axis=0))
+        """Move the body to the next frame, and update the templates of the fruitlets that agree."""
+        moved_mm = _move_with_tag(self._centers_mm, self.frame, frame)
+        radius = TAG_SEARCH_RADIUS
+        if moved_mm is None:
+            moved_mm = _move_with_image(self._centers_mm, frame.motion, self._camera)
+            radius = SEARCH_RADIUS
+        self._centers_mm = moved_mm
+        self.frame = frame
         image = self._reduce(frame)
-        expected_px = (self._locate_px() + self._velocity_px) / self._step
-        offsets_px = self._match(image, expected_px)
-        is_alone = len(offsets_px) < min(len(self._templates), 2)
-        self._lone_frames = self._lone_frames + 1 if is_alone else 0
-        self._is_found = bool(offsets_px) and self._lone_frames <= MAX_LONE_FRAMES
-        self._unmatched_frames += 1
-        if self._is_found:
-            self._unmatched_frames[list(offsets_px)] = 0
-            self._correct_shape(offsets_px)
-            self._velocity_px += self._step * np.mean(list(offsets_px.values()), axis=0)
-            for index, offset_px in offsets_px.items():
-                width_px = self._widths_px[index] / self._step
-                seen = cut_template(image, expected_px[index] + offset_px, width_px)
-                self._templates[index] = cv2.addWeighted(
-                    self._templates[index], TEMPLATE_MOMENTUM, seen, 1 - TEMPLATE_MOMENTUM, 0
-                )
-        elif frame.motion is not None:
-            self._velocity_px = np.array(frame.motion.pan) * self._camera.calibration.width_px
-        self._shift_px += self._velocity_px
+        expected_px = self._locate_px() / self._step
+        offsets_px = self._match(image, expected_px, radius)
+        self._matched = list(offsets_px)
+        if offsets_px:
+            self._correct_pose(offsets_px)
+        for index, offset_px in offsets_px.items():
+            seen = self._cut_template(image, index, expected_px[index] + offset_px)
+            self._templates[index] = cv2.addWeighted(
+                self._templates[index], TEMPLATE_MOMENTUM, seen, 1 - TEMPLATE_MOMENTUM, 0
+            )
 
-    def _turn(self, vector_rad: Floats, pivot_mm: Floats) -> None:
-        rotation, _ = cv2.Rodrigues(vector_rad)
-        self._centers_mm = (self._centers_mm - pivot_mm) @ rotation.T + pivot_mm
+    def _cut_template(self, image: Image, index: int, center_px: Floats) -> Image:
+        return cut_template(image, center_px, TEMPLATE_SCALE * self._widths_px[index] / self._step)
 
-    def _correct_shape(self, offsets_px: Mapping[int, Floats]) -> None:
-        """Explain how the matches' offsets differ: by a small turn, and the rest by some sway.
+    def _correct_pose(self, offsets_px: Mapping[int, Floats]) -> None:
+        """Explain the matches' offsets: by a shift, by a small turn, and the rest by some sway.
 
         The turn is a ridge regression, so that two or three matches cannot spin the body.
         """
         indices = list(offsets_px)
         residuals_px = self._step * np.array(list(offsets_px.values()))
-        residuals_px -= residuals_px.mean(axis=0)
+        shift_px = residuals_px.mean(axis=0)
+        residuals_px -= shift_px
         pivot_mm = self._centers_mm[indices].mean(axis=0)
         px_per_mm = self._camera.calibration.px_per_mm(float(pivot_mm[2]))
         levers_px = px_per_mm * (self._centers_mm[indices] - pivot_mm)
@@ -168,14 +220,15 @@ class _Body:
         ridge = (MATCH_SD * np.median(self._widths_px) / math.radians(TURN_SD_DEG)) ** 2
         normal = jacobian.T @ jacobian + ridge * np.eye(3)
         turn_rad = np.linalg.solve(normal, jacobian.T @ residuals_px.ravel())
-        self._turn(turn_rad, pivot_mm)
+        self._centers_mm = _turn(self._centers_mm, turn_rad, pivot_mm)
+        self._centers_mm[:, :2] += shift_px / px_per_mm
         residuals_px -= (jacobian @ turn_rad).reshape(-1, 2)
         self._centers_mm[indices, :2] += SWAY_GAIN * residuals_px / px_per_mm
 
-    def _match(self, image: Image, expected_px: Floats) -> dict[int, Floats]:
+    def _match(self, image: Image, expected_px: Floats, radius: float) -> dict[int, Floats]:
         """Return the offset from its expected place of each fruitlet that is at the best shift."""
         width_px = float(np.median(self._widths_px)) / self._step
-        reach_px = math.ceil(SEARCH_RADIUS * width_px)
+        reach_px = math.ceil(radius * width_px)
         differences = {}
         for index, template in self._templates.items():
             center_px = expected_px[index]
@@ -185,7 +238,7 @@ class _Body:
             return {}
         votes = np.minimum(list(differences.values()), MAX_VOTE).sum(axis=0)
         _, _, best_px, _ = cv2.minMaxLoc(votes)
-        slack_px = max(round(AGREEMENT_RADIUS * width_px), 1)
+        slack_px = math.ceil(AGREEMENT_RADIUS * width_px)
         left, top = np.maximum(np.array(best_px) - slack_px, 0)
         right, bottom = np.array(best_px) + slack_px + 1
         offsets_px = {}
@@ -196,8 +249,11 @@ class _Body:
 
     def _locate_px(self) -> Floats:
         """Return the fruitlets' (N, 2) centers in the full image."""
-        return self._camera.project_to_preview_px(self._centers_mm) + self._shift_px
+        return self._camera.project_to_preview_px(self._centers_mm)
 
     def _reduce(self, frame: LiveFrame) -> Image:
-        stride = self._step // frame.step
-        return np.ascontiguousarray(as_rgb(frame.image[::stride, ::stride]))
+        scale = frame.step / self._step
+        height, width = frame.image.shape[:2]
+        size = round(scale * width), round(scale * height)
+        # Unlike resizing, this keeps pixel 0 in its place.
+        return cv2.warpAffine(as_rgb(frame.image), scale * np.eye(2, 3), size)

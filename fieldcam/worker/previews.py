@@ -105,7 +105,9 @@ def _analyze(
     seen = sequence.analyze(gray, preview.downsample, rectified, tag_size_mm)
     if not keeps_frames:
         return seen
-    frame = LiveFrame(preview.time_s, preview.left, preview.downsample, seen.motion)
+    frame = LiveFrame(
+        preview.time_s, preview.left, preview.downsample, seen.motion, seen.central_tag
+    )
     return replace(seen, rings=follower.follow(frame, source, camera))
 
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 import cv2
 import numpy as np
 import pytest
+from support.factories.evidence import make_tag
 from support.factories.results import CAMERA
 
 from fieldcam.types import DetectionRef, Floats, Presence
@@ -46,20 +47,22 @@ def draw_frame(index: int, hidden: Container[int] = ()) -> LiveFrame:
     return LiveFrame(index / 8, image, STEP, ImageMotion(turn_deg=(0, TURN_DEG, 0)))
 
 
-def check_rings(rings: tuple[LiveRing, ...], index: int) -> None:
-    assert len(rings) == len(OFFSETS_MM)
-    misses_px = np.array([ring.center_px for ring in rings]) - locate_px(index)
+def check_rings(rings: tuple[LiveRing, ...], index: int, hidden: Container[int] = ()) -> None:
+    shown = [number for number in range(len(OFFSETS_MM)) if number not in hidden]
+    assert [ring.number for ring in rings] == shown
+    misses_px = np.array([ring.center_px for ring in rings]) - locate_px(index)[shown]
     assert np.abs(misses_px).max() < WIDTH_PX / 4
 
 
 @pytest.mark.parametrize("delay_frames", [0, 12])
 @pytest.mark.parametrize("is_gray", [False, True])
-def test_rings_catch_up_and_stay_on_fruit_that_is_hidden_for_a_while(
+def test_rings_catch_up_and_leave_out_a_fruit_while_it_is_hidden(
     delay_frames: int, is_gray: bool
 ) -> None:
     follower = RingFollower()
     for index in range(20):
-        frame = draw_frame(index, hidden=[1] if 5 < index < 15 else [])
+        hidden = [1] if 5 < index < 15 else []
+        frame = draw_frame(index, hidden)
         if is_gray:
             frame = frame._replace(image=frame.image[..., 1])
         source = SOURCE if index >= delay_frames else None
@@ -67,15 +70,15 @@ def test_rings_catch_up_and_stay_on_fruit_that_is_hidden_for_a_while(
         if source is None:
             assert not rings
         else:
-            check_rings(rings, index)
+            check_rings(rings, index, hidden)
 
 
-@pytest.mark.parametrize(("hidden", "last_frame"), [((0, 1, 2, 3), 2), ((0, 1, 2), 8)])
-def test_rings_go_once_too_little_fruit_agrees(hidden: tuple[int, ...], last_frame: int) -> None:
+@pytest.mark.parametrize("hidden", [(0, 1, 2, 3), (0, 1, 2)])
+def test_rings_go_once_too_little_fruit_agrees(hidden: tuple[int, ...]) -> None:
     follower = RingFollower()
     frames = (draw_frame(index, hidden if index > 2 else ()) for index in range(12))
     shown = [bool(follower.follow(frame, SOURCE, CalibratedCamera(CAMERA))) for frame in frames]
-    assert shown == [index <= last_frame for index in range(12)]
+    assert shown == [index <= 2 for index in range(12)]
 
 
 @pytest.mark.parametrize("measured_deg", [0.5 * TURN_DEG, 2 * TURN_DEG])
@@ -88,11 +91,24 @@ def test_matches_correct_a_turn_that_is_measured_wrongly(measured_deg: float) ->
     assert np.linalg.norm(misses_px, axis=1).max() < WIDTH_PX / 2
 
 
-def test_fruitlet_that_stays_hidden_loses_its_ring_until_it_is_back() -> None:
+def draw_panned_frame(time_s: float, pan_px: int) -> LiveFrame:
+    """Draw the first frame farther to the right, which only the pose of its tag reveals."""
+    tag = make_tag(pan_px / CAMERA.px_per_mm(440), 40.0, 440.0, camera=CAMERA)
+    tag = replace(tag, rotation=tuple(map(tuple, np.eye(3))))
+    image = np.roll(draw_frame(0).image, pan_px // STEP, axis=1)
+    return LiveFrame(time_s, image, STEP, ImageMotion(), tag)
+
+
+@pytest.mark.parametrize("first_s", [0.0, -0.1])
+def test_rings_follow_the_tag_through_a_fast_pan_also_from_between_two_frames(
+    first_s: float,
+) -> None:
     follower = RingFollower()
-    frames = (draw_frame(index, [1] if 0 < index < 18 else []) for index in range(20))
-    counts = [len(follower.follow(frame, SOURCE, CalibratedCamera(CAMERA))) for frame in frames]
-    assert (counts[5], counts[17], counts[19]) == (4, 3, 4)
+    camera = CalibratedCamera(CAMERA)
+    follower.follow(draw_panned_frame(first_s, round(400 * first_s)), None, camera)
+    rings = follower.follow(draw_panned_frame(0.2, 80), SOURCE, camera)
+    centers_px = np.array([ring.center_px for ring in rings])
+    assert centers_px == pytest.approx(locate_px(0) + np.array([80, 0]), abs=WIDTH_PX / 4)
 
 
 def test_fruitlet_that_few_views_show_needs_the_last_one_for_a_ring() -> None:
