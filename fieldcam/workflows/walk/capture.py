@@ -128,7 +128,7 @@ class CaptureLoop:
             source = None
             if machine.passing is not None or machine.advice.apply(listed).next_step.is_move:
                 source = RingSource.from_list(listed, self._view_times_s)
-            self._feed.analyzer.follow(source)
+            self._feed.follow(source)
             return True
 
     @property

@@ -14,7 +14,7 @@ from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.autocapture.machine import Pace
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.types import Preview
-from fieldcam.types.aiming import Guide, PreviewResult
+from fieldcam.types.aiming import Guide, PreviewResult, RingSource
 from fieldcam.worker.previews import PreviewAnalyzer
 from fieldcam.workflows.walk.messages import Listener, Previewed, TaskFailed
 from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S
@@ -23,8 +23,8 @@ FRAME_S, IDLE_FRAME_S = 0.125, 1.0
 """The time between frames: normally, and when the camera is put down."""
 WAITING_SLOWDOWN = 2.5
 """Frames are this much rarer while the operator waits for a list, which needs the cores."""
-MAX_WAITING_VIEWS = 1
-"""With more views awaiting analysis, the screen gets only every other frame."""
+MAX_STRIDE = 3
+"""While so many views await their analysis, the screen gets one frame in so many, and no rings."""
 LIVE_S = 1.8
 """How long a frame may look live. It is longer than any time between frames."""
 IDLE_AFTER_S = 120.0
@@ -53,7 +53,7 @@ class PreviewFeed:
             frame_s: The time between frames. None is for a recording, which keeps its own pace and
                 waits for the walk, so that any computer takes the same views from it.
         """
-        self.analyzer = analyzer
+        self._analyzer = analyzer
         self._notify = notify
         self._count_waiting_views = count_waiting_views
         self._calibration = calibration
@@ -61,7 +61,8 @@ class PreviewFeed:
         self._moved_s = monotonic()
         """When the camera last moved."""
         self._shown_guide: Guide | None = None
-        """The guide of the last frame, or None if that was left out."""
+        self._unshown_frames = 0
+        """The number of frames since the last that was shown."""
         self._last_error = ""
         """The last analysis's error message, to recognize a repeat."""
         self._newest: deque[Preview | None] = deque(maxlen=1)
@@ -102,12 +103,16 @@ class PreviewFeed:
             self._newest.append(preview)
             self._changed.notify()
 
+    def follow(self, source: RingSource | None) -> None:
+        """Give the next frames rings, unless catching up with a late list would delay the next."""
+        self._analyzer.follow(source if self._count_waiting_views() < MAX_STRIDE else None)
+
     def show(self, frame: Previewed) -> None:
         """Send a frame to the screen, with the time at which it stops being live.
 
         Also note whether the camera has moved, which keeps up the full frame rate. While the
-        analysis is behind, every other frame is left out unless it has a new guide, because drawing
-        it would delay the verdict.
+        analysis is behind, frames are left out unless they have a new guide, because drawing them
+        would delay the verdict.
         """
         now_s = monotonic()
         motion = frame.cue.seen.motion
@@ -115,10 +120,11 @@ class PreviewFeed:
         may_have_moved = motion is None or math.hypot(*motion.pan) > MAX_IDLE_PAN
         if may_have_moved:
             self._moved_s = now_s
-        is_behind = self._count_waiting_views() > MAX_WAITING_VIEWS
-        is_due = not is_behind or frame.cue.guide is not self._shown_guide
-        self._shown_guide = frame.cue.guide if is_due else None
-        if is_due:
+        self._unshown_frames += 1
+        stride = min(self._count_waiting_views(), MAX_STRIDE)
+        if self._unshown_frames >= stride or frame.cue.guide is not self._shown_guide:
+            self._shown_guide = frame.cue.guide
+            self._unshown_frames = 0
             self._notify(replace(frame, expires_s=now_s + LIVE_S))
 
     def close(self) -> None:
@@ -127,7 +133,7 @@ class PreviewFeed:
             self._is_closed = True
             self._changed.notify()
         self._thread.join(CLOSE_TIMEOUT_S)
-        self.analyzer.close()
+        self._analyzer.close()
 
     def _run(self) -> None:
         while True:
@@ -152,7 +158,7 @@ class PreviewFeed:
         """
         try:
             calibration = None if self._calibration is None else self._calibration.file
-            seen = self.analyzer.analyze(preview, calibration)
+            seen = self._analyzer.analyze(preview, calibration)
         except Exception as error:
             if str(error) != self._last_error and not self._is_closed:
                 self._notify(TaskFailed(as_fieldcam_error(error)))

@@ -1,6 +1,6 @@
 """Previews while aiming, camera reconnection, and the camera's own shutter button."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from time import monotonic, sleep
 from typing import Any
@@ -14,7 +14,7 @@ from support.walks.live import ScriptedPreviews, WalkHarness, make_walk_result, 
 from fieldcam.camera.autocapture.machine import Pace
 from fieldcam.errors import AnalysisError, CameraUnpluggedError, CaptureTimeoutError, FieldcamError
 from fieldcam.types import Preview
-from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
+from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult, RingSource
 from fieldcam.types.state import CameraState
 from fieldcam.workflows.walk import previews, shutter
 from fieldcam.workflows.walk.messages import (
@@ -210,11 +210,20 @@ def test_video_slows_down_while_the_camera_is_put_down(monkeypatch: pytest.Monke
         assert view.choose_interval_s(Pace.FULL) == frame_s
 
 
-def test_every_other_frame_is_left_out_while_the_analysis_is_behind() -> None:
+@pytest.mark.parametrize(
+    ("waiting", "indices", "has_rings"),
+    [(1, range(7), True), (2, (0, 2, 4, 5, 6), True), (9, (0, 3, 5, 6), False)],
+)
+def test_frames_and_then_rings_are_left_out_while_the_analysis_is_behind(
+    waiting: int, indices: Sequence[int], has_rings: bool
+) -> None:
     shown: list[Any] = []
-    feed = PreviewFeed(ScriptedPreviews(), shown.append, lambda: previews.MAX_WAITING_VIEWS + 1)
+    analyzer = ScriptedPreviews()
+    feed = PreviewFeed(analyzer, shown.append, lambda: waiting)
+    feed.follow(RingSource(0.0, ()))
+    assert (analyzer.source is not None) == has_rings
     guides = [*[Guide.CIRCLE] * 5, Guide.CLOSER, Guide.NOTHING]
     frames = [Previewed(PREVIEW.left, Cue(PreviewResult(), each)) for each in guides]
     for frame in frames:
         feed.show(frame)
-    assert [frame.cue for frame in shown] == [frames[k].cue for k in (0, 2, 4, 5, 6)]
+    assert [frame.cue for frame in shown] == [frames[k].cue for k in indices]
