@@ -115,10 +115,14 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
     assert np.abs(stored - frame).mean() < 1 < np.abs(stored - following).mean()
 
 
-def test_cluster_can_be_filmed_again_after_a_false_start(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("blind_s", "views"), [(1, 3), (5, 4)])
+def test_cluster_can_be_filmed_again_after_a_false_start(
+    tmp_path: Path, blind_s: int, views: int
+) -> None:
+    """After a short gap the pass goes on, and after a long one another takes its own first view."""
     frames = list(read_frames(DEMO, 0, 26))
-    video = write_video(tmp_path / "walk.avi", [*frames[:11], *[frames[0]] * 8, *frames])
-    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * 4
+    video = write_video(tmp_path / "walk.avi", [*frames[:11], *[frames[0]] * 8 * blind_s, *frames])
+    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * views
 
 
 def test_one_way_arc_gets_five_views(tmp_path: Path) -> None:
