@@ -41,9 +41,7 @@ MAX_UNUSED_VIEWS = 5
 CLUSTER_RADIUS_MM = 28.0
 """A faint detection this near the cluster's center may be one of its fruitlets."""
 WIDE_VIEW = 3
-"""This view of a pass is searched in full, if the first ones may have found a neighbor."""
-AGREED_FRUITLETS = 3
-"""Two views that share this many fruitlets near the tag have found its cluster."""
+"""This view of a pass is searched in full, in case the first ones misled."""
 ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
 LOOP_VIEWS = 7
@@ -102,9 +100,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     is_disputed = scan.confirmation is not None and scan.confirmation.is_disputed
     unlisted = _find_unlisted(scan, rows, _find_center_mm(reconstruction, positions))
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
-    cluster_mm = None if ambiguity else _locate_cluster_by_tag(reconstruction, positions)
-    if len(used_views) + 1 == WIDE_VIEW and not _is_located_surely(cluster_mm, rows, used_views):
-        cluster_mm = None
+    is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
+    cluster_mm = None if is_next_view_wide else _locate_cluster_by_tag(reconstruction, positions)
     center_mm = None if cluster_mm is None else _find_center_mm(reconstruction, positions)
     listed = FruitletList(
         fruitlets=tuple(rows),
@@ -311,18 +308,6 @@ def _predict_outlines(
         x, y = camera.project(center_mm).round(1).tolist()
         width_px = round(position.diameter_mm * camera.px_per_mm(float(center_mm[2])), 1)
         yield view.id, Ellipse((x, y), width_px, width_px, 0.0)
-
-
-def _is_located_surely(
-    cluster_mm: tuple[float, float, float] | None,
-    rows: Sequence[ListedFruitlet],
-    views: Sequence[View],
-) -> bool:
-    """Return whether the first views of a pass agree on a cluster, which is near its tag."""
-    if not all(view.result.expectation.is_followed for view in views):
-        return False  # Single photos need not be aimed at the cluster.
-    is_near_tag = cluster_mm is not None and math.hypot(*cluster_mm) < NEARBY_MM
-    return is_near_tag and sum(len(row.refs) > 1 for row in rows) >= AGREED_FRUITLETS
 
 
 def _locate_in_last_view(

@@ -21,7 +21,7 @@ from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
-from fieldcam.types import Expectation, Presence
+from fieldcam.types import Presence
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, NextStep, ScanOutcome
 
 pytestmark = pytest.mark.integration
@@ -120,22 +120,12 @@ def test_middle_of_a_pass_is_searched_in_full() -> None:
     assert [each is None for each in known] == [False, True, False, False]
 
 
-@pytest.mark.parametrize(
-    ("fruitlets", "tag_mm", "is_wide"), [(6, 45, False), (2, 45, True), (6, 80, True)]
-)
-def test_followed_pass_is_searched_in_full_again_only_if_its_cluster_is_unsure(
-    fruitlets: int, tag_mm: float, is_wide: bool
-) -> None:
-    views = []
-    for orbit_deg in (0, 20):
-        pose = Pose(orbit_deg=orbit_deg, tag_from_center_mm=(0, tag_mm, 0))
-        view = made_view(str(orbit_deg), ring()[:fruitlets], pose)
-        views.append(View(view.id, replace(view.result, expectation=Expectation(is_followed=True))))
-    listed = list_last(made_visit(0, *views))
-    expected = listed.build_expectation(17, is_followed=True)
-    assert (expected.cluster_mm is None) == is_wide
-    assert expected.place_mm == (None if is_wide else pytest.approx(pose.center_mm, abs=6))
-    assert listed.build_expectation(17, is_followed=False).place_mm is None
+def test_only_a_followed_view_that_is_not_searched_in_full_gets_the_last_place() -> None:
+    first, second = (list_last(made_scan(0, ring(), *orbits_deg)) for orbits_deg in ([0], [0, 20]))
+    place_mm = first.build_expectation(17, is_followed=True).place_mm
+    assert place_mm == pytest.approx(Pose().center_mm, abs=6)
+    assert first.build_expectation(17, is_followed=False).place_mm is None
+    assert second.build_expectation(17, is_followed=True).place_mm is None
 
 
 def circle(day: int, spheres: list[Sphere], extra: Sphere, pose: Pose | None = None) -> ScanInput:
