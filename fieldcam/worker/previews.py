@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Protocol
 import numpy as np
 from PIL import Image
 
+from fieldcam._util import system
+from fieldcam._util.cores import LIVE_VIEW_NICENESS
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, Preview
@@ -118,5 +120,6 @@ def _get_state() -> tuple["PreviewSequence", "RingFollower"]:
     from fieldcam.vision.live_rings import RingFollower
     from fieldcam.vision.previews import PreviewSequence
 
+    system.lower_priority(LIVE_VIEW_NICENESS)
     cv2.setNumThreads(1)  # The networks need the cores.
     return PreviewSequence(), RingFollower()

@@ -24,7 +24,9 @@ FRAME_S, IDLE_FRAME_S = 0.125, 1.0
 WAITING_SLOWDOWN = 2.5
 """Frames are this much rarer while the operator waits for a list, which needs the cores."""
 MAX_STRIDE = 3
-"""While so many views await their analysis, the screen gets one frame in so many, and no rings."""
+"""The screen skips a frame for each view that awaits its analysis, but gets one in this many."""
+MAX_RING_BACKLOG = 2
+"""With more views waiting, there are no rings."""
 LIVE_S = 1.8
 """How long a frame may look live. It is longer than any time between frames."""
 IDLE_AFTER_S = 120.0
@@ -105,7 +107,7 @@ class PreviewFeed:
 
     def follow(self, source: RingSource | None) -> None:
         """Give the next frames rings, unless catching up with a late list would delay the next."""
-        self._analyzer.follow(source if self._count_waiting_views() < MAX_STRIDE else None)
+        self._analyzer.follow(source if self._count_waiting_views() <= MAX_RING_BACKLOG else None)
 
     def show(self, frame: Previewed) -> None:
         """Send a frame to the screen, with the time at which it stops being live.
@@ -121,7 +123,7 @@ class PreviewFeed:
         if may_have_moved:
             self._moved_s = now_s
         self._unshown_frames += 1
-        stride = min(self._count_waiting_views(), MAX_STRIDE)
+        stride = min(self._count_waiting_views() + 1, MAX_STRIDE)
         if self._unshown_frames >= stride or frame.cue.guide is not self._shown_guide:
             self._shown_guide = frame.cue.guide
             self._unshown_frames = 0

@@ -212,7 +212,7 @@ def test_video_slows_down_while_the_camera_is_put_down(monkeypatch: pytest.Monke
 
 @pytest.mark.parametrize(
     ("waiting", "indices", "has_rings"),
-    [(1, range(7), True), (2, (0, 2, 4, 5, 6), True), (9, (0, 3, 5, 6), False)],
+    [(0, range(7), True), (1, (0, 2, 4, 5, 6), True), (9, (0, 3, 5, 6), False)],
 )
 def test_frames_and_then_rings_are_left_out_while_the_analysis_is_behind(
     waiting: int, indices: Sequence[int], has_rings: bool
