@@ -140,9 +140,9 @@ class Operator:
                 return True
         return False
 
-    def press_keys(self, until_s: float) -> list[float]:
-        """Press a key now and then until a time, and return how long each answer took."""
-        delays_s = []
+    def press_keys(self, until_s: float) -> dict[float, float]:
+        """Press a key now and then until a time, and return each answer's delay by its press."""
+        delays_s = {}
         while (pressed_s := monotonic()) < until_s:
             self.terminal.press(logged_walk.KEY)
             output = b""
@@ -150,7 +150,7 @@ class Operator:
                 logged_walk.ANSWER.encode() not in output and monotonic() < pressed_s + LOST_KEY_S
             ):
                 output = output[-20:] + read_terminal(self.terminal)
-            delays_s.append(monotonic() - pressed_s)
+            delays_s[pressed_s] = monotonic() - pressed_s
             self.watch(min(monotonic() + KEY_EVERY_S, until_s))
         return delays_s
 
@@ -204,7 +204,8 @@ class Operator:
             LIST: listed_s - end_s,
         }
         is_whole = len(ends) == 1 and ends[0]["is_complete"] and ends[0]["views"] >= MIN_VIEWS
-        return Loop(figures, is_whole, key_delays_s)
+        during_pass_s = [delay for at_s, delay in key_delays_s.items() if at_s <= ends[-1]["at_s"]]
+        return Loop(figures, is_whole, during_pass_s)
 
 
 def measure_spread_deg(views_s: list[float]) -> float:
