@@ -40,7 +40,9 @@ DATABASE_NAME = "fieldcam.db"
 NO_CAMERA_NAME = "no-camera"
 """The file whose presence means that the folder's user last worked without a stereo camera."""
 LOG_NAME = "journal.jsonl"
-FOLDER_FORMAT = 2
+FOLDER_FORMAT = 3
+READABLE_FORMATS = 2, FOLDER_FORMAT
+"""Format 2 is that of versions 0.5.0 to 0.9.0, which would skip the stored lists of format 3."""
 SYNC_STATE_FOLDER = "sync"
 LOCK_NAME = "in-use.lock"
 NEEDED_BYTES = 64 << 20
@@ -176,6 +178,14 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
     return DataFolder(path, kind)
 
 
+def upgrade_format(path: Path) -> None:
+    """Mark a data folder as this version's before writing to it, so that older ones refuse it."""
+    marker = _read_marker(path / MARKER_NAME)
+    if marker is not None and marker["schema"] != FOLDER_FORMAT:
+        content = json.dumps(marker | {"schema": FOLDER_FORMAT}).encode() + b"\n"
+        write_durably(path / MARKER_NAME, content)
+
+
 def check_not_in_cloud(path: Path) -> None:
     """Raise StorageError if a path is inside the folder of a known cloud storage service.
 
@@ -292,7 +302,7 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
         raise StorageError(f"Cannot read {marker}: {error}.", _RECREATE_HINT) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
         raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)
-    if (version := content.get("schema")) != FOLDER_FORMAT:
+    if (version := content.get("schema")) not in READABLE_FORMATS:
         is_newer = isinstance(version, int) and version > FOLDER_FORMAT
         raise make_version_error(marker.parent, is_newer=is_newer)
     return content

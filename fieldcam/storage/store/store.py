@@ -45,6 +45,7 @@ from fieldcam.storage.store.folder import (
     find_database,
     open_data_folder,
     open_existing_folder,
+    upgrade_format,
 )
 from fieldcam.storage.store.identity import find_last_pushed, identify, read_own_devices
 from fieldcam.storage.store.journal import Journal, Reconciled, VerifiedEntry
@@ -217,6 +218,7 @@ class Store(StoreReader):
             opened.callback(self.database.close)
             super().__init__(folder, connect_read_only(self.database_path), space)
             opened.callback(self.journal.close)
+            self._with_reserve(lambda: upgrade_format(folder.path))
             self.transact(lambda: None)
             self.identity = self.transact(
                 lambda: identify(folder.path, self.journal.list_devices())

@@ -22,7 +22,9 @@ from fieldcam.storage.sync.layout import LOG_FOLDER, OLD_LOG_FOLDER, LogName, Se
 from fieldcam.storage.sync.transport import Transport
 from fieldcam.types import DataKind, EntryId
 
-LOG_FORMAT = 3
+LOG_FORMAT = 4
+READABLE_FORMATS = 3, LOG_FORMAT
+"""Format 3 is that of versions 0.5.0 to 0.9.0, which would skip the stored lists of format 4."""
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
 INCOMPLETE_LOG = "it is incomplete, and will be read again"
 MAX_ENTRIES = 100
@@ -105,7 +107,7 @@ def parse_header(content: bytes) -> LogHeader:
         header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise InvalidLogError("it is not a log file") from error
-    if header.form != LOG_FORMAT:
+    if header.form not in READABLE_FORMATS:
         raise InvalidLogError(
             "it was written by another version of fieldcam; update fieldcam on both machines"
         )
