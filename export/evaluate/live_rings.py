@@ -13,7 +13,7 @@ from PIL import Image
 from export.evaluate.study_captures import load_pipeline
 from fieldcam.camera.recording import PREVIEW_STEP
 from fieldcam.storage.formats.video import VideoReader
-from fieldcam.tracking.corrections import CorrectedScans
+from fieldcam.tracking.editing import EditableList
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import TAG_SIZE_MM, DetectionRef, Expectation, StereoPair
 from fieldcam.types.aiming import RingSource
@@ -59,9 +59,9 @@ def read_walk(
 
 def list_views(views: Mapping[int, View]) -> Iterator[tuple[int, FruitletList]]:
     """Yield the index of each view of one pass, and the list after it."""
-    scans = CorrectedScans((ScanInput(date.min, ()),))
+    scans = EditableList.track([ScanInput(date.min, ())], date.min)
     for index, view in views.items():
-        scans = scans.add_view(view)
+        scans = scans.add_views(view)
         yield index, scans.listed
 
 

@@ -14,9 +14,10 @@ from random import Random
 
 from export.data.render_sweeps import DAYS, ShownFruitlet
 from export.evaluate.pass_scores import PassedCluster
-from fieldcam.tracking.corrections import CorrectedScans
+from fieldcam.tracking.editing import EditableList
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Detection, DetectionRef, Presence
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
 
@@ -44,7 +45,7 @@ def check_cluster(cluster: PassedCluster, operator: Operator, measure: Measure) 
     scans: tuple[ScanInput, ...] = ()
     effort = Counter[str]()
     for day, scan in zip(DAYS, cluster.scans, strict=True):
-        check = _Check(cluster, day, CorrectedScans((*scans, scan)), measure, effort)
+        check = _Check(cluster, day, EditableList.track((*scans, scan), scan.day), measure, effort)
         listed = check.listed
         is_checked = operator is not Operator.WALKS_ON and bool(listed.used)
         if operator is Operator.PROMPTED and not listed.needs_check:
@@ -64,7 +65,7 @@ class _Check:
 
     cluster: PassedCluster
     day: int
-    corrected: CorrectedScans
+    corrected: EditableList
     measure: Measure
     effort: Counter[str]
     view_id: str = field(init=False)
@@ -97,19 +98,29 @@ class _Check:
                 self._remove(false_rows[0])
             elif not self._tap_nearest(unsized, rows):
                 break
+        self._answer_link(is_truthful=True)
         for _ in range(len(on_tree) - self.listed.present):
             self._add_hidden()
 
     def confirm(self, is_truthful: bool) -> None:
-        """Confirm the list, and answer whether it is of the cluster of the last one."""
+        """Answer whether the list is of the cluster of the last one if asked, and confirm it."""
+        self._answer_link(is_truthful)
         self.effort["taps"] += 1
-        self.corrected = self.corrected.confirm()
+        self.corrected = self.corrected.confirm(is_at_tree=True)
+        if self.listed.is_link_in_doubt:
+            self.confirm(is_truthful)
+
+    def _answer_link(self, is_truthful: bool) -> None:
         if not self.listed.is_link_in_doubt:
             return
-        earlier_rows = CorrectedScans(self.corrected.scans[:-1]).listed.fruitlets
-        is_own = [self.scored.find_owner(row) is not None for row in earlier_rows if row.refs]
         self.effort.update(taps=1, link_questions=1)
-        self.corrected = self.corrected.confirm(not is_truthful or 2 * sum(is_own) > len(is_own))
+        earlier = self.corrected.select(self.corrected.scans[0].day)
+        rows = earlier.listed.fruitlets
+        is_own = [self.scored.find_owner(row) is not None for row in rows if row.refs]
+        if not is_truthful or 2 * sum(is_own) > len(is_own):
+            self.corrected = self.corrected.mark_same_cluster()
+        else:
+            self.corrected = earlier.mark_other_cluster().select(self.corrected.day)
 
     def _sort_rows(self) -> tuple[dict[int, ListedFruitlet], list[ListedFruitlet]]:
         """Return the best row of each true fruitlet, and the rows of other fruit and duplicates."""
@@ -165,7 +176,8 @@ class _Check:
             left, right = (rng.gauss(x + side * shown.width_px / 2, sd_px) for side in (-1, 1))
             outline = self.measure(self.view_id, (left, y, right, y))
         if outline is not None:
-            self.corrected, _ = self.corrected.add_outline(self.view_id, outline, is_circle, number)
+            marked = Outline(self.view_id, outline, is_circle=is_circle)
+            self.corrected, _ = self.corrected.add_outline(marked, number)
 
     def _is_own(self, refs: tuple[DetectionRef, ...], shown: ShownFruitlet) -> bool:
         """Return whether most of a fruit's detections show a fruitlet."""

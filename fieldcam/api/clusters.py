@@ -39,6 +39,7 @@ from fieldcam.types import (
     Reason,
     Status,
 )
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.results import (
     TYPICAL_DIAMETER_MM,
@@ -90,7 +91,7 @@ class Scan:
         *,
         tag: int | None = None,
     ) -> None:
-        from fieldcam.tracking.corrections import CorrectedScans
+        from fieldcam.tracking.editing import EditableList
 
         self.calibration = None if calibration is None else check_path("calibration", calibration)
         self.day = check_day("day", day)
@@ -111,7 +112,8 @@ class Scan:
                 )
             earlier = previous.visits
             self.tag = previous.tag if self.tag is None else self.tag
-        self._scans = CorrectedScans((*earlier, ScanInput(self.day, ())))
+        self._editable = EditableList.track((*earlier, ScanInput(self.day, ())), self.day)
+        self._earlier = earlier
         self._sources: list[Callable[[PointPx | SpanPx], Detection | None]] = []
         """For each added view, a function that measures at a point or span of its pair."""
         self._filmed: VideoScan | None = None
@@ -149,7 +151,7 @@ class Scan:
             options["tag"] = self.tag
         result = size(left, right, **options)
         view = View(f"{self.day} view {len(self._views) + 1}", result.analysis)
-        self._scans = self._scans.add_view(view)
+        self._editable = self._editable.add_views(view)
         # The caller may reuse an array for the next frame.
         left = left.copy() if isinstance(left, np.ndarray) else left
         right = right.copy() if isinstance(right, np.ndarray) else right
@@ -180,23 +182,20 @@ class Scan:
         if index is None or self._views[index].id not in self._listed.used:
             raise InputError(f"View {view} is not used by this scan.", "Choose a usable view.")
         at_px = check_place(at)
-        scans = self._scans.reopen()
         photo = self._views[index]
         tapped = find_tapped(photo.result.fruitlets, get_center_px(at_px))
         ref = None if tapped is None else DetectionRef(photo.id, tapped.id)
-        number = None if ref is None else scans.listed.numbers.get(ref)
-        unlisted = [refs for refs in scans.listed.unlisted if ref in refs]
+        number = None if ref is None else self._listed.numbers.get(ref)
+        unlisted = [refs for refs in self._listed.unlisted if ref in refs]
         needs_size = len(at_px) == 4 or number is None or self._is_unsized(number)
         if len(at_px) == 2 and ref is not None and unlisted:
-            scans = scans.include(unlisted[0])
-        elif needs_size and (outline := self._outline(index, at_px)) is not None:
-            is_circle = len(at_px) == 4 and outline.diameter_mm is not None
-            scans, ref = scans.add_outline(photo.id, outline, is_circle, number)
-        if ref is None or ref not in scans.listed.numbers:
-            return None
-        if scans.listed.fruitlets != self._listed.fruitlets:
-            self._scans = scans
-        return next(row for row in self.to_records() if row["number"] == scans.listed.numbers[ref])
+            self._editable = self._editable.include(unlisted[0])
+            number = self._listed.numbers.get(ref)
+        elif needs_size and (fruit := self._outline(index, at_px)) is not None:
+            is_circle = len(at_px) == 4 and fruit.diameter_mm is not None
+            outline = Outline(photo.id, fruit, is_circle=is_circle)
+            self._editable, number = self._editable.add_outline(outline, number)
+        return next((row for row in self.to_records() if row["number"] == number), None)
 
     def exclude(self, number: int) -> None:
         """Take the fruit with a number off the list. One of the last visit is then missing.
@@ -204,11 +203,10 @@ class Scan:
         Raises:
             InputError: If no fruitlet with that number is on the tree according to the list.
         """
-        scans = self._scans.reopen()
-        row = scans.listed.find(check_count("number", number) or 0)
+        row = self._listed.find(check_count("number", number) or 0)
         if row is None or not row.is_present:
             raise InputError(f"The list has no fruit with the number {number}.")
-        self._scans = scans.exclude(row)
+        self._editable = self._editable.exclude(row)
 
     def add_hidden(self, number: int | None = None) -> None:
         """Say that one more fruitlet is on the tree, although no view shows it.
@@ -223,20 +221,20 @@ class Scan:
             InputError: If that fruitlet is not missing, or if several are and no number is given.
         """
         self._require_view()
-        scans = self._scans.reopen()
-        missing = {row.number: row for row in scans.listed.missing}
+        missing = {row.number: row for row in self._listed.missing}
         if number is None and len(missing) > 1:
             numbers = ", ".join(map(str, missing))
             raise InputError(f"The fruitlets {numbers} are missing.", "Pass number= to say which.")
         if number is not None and check_count("number", number) not in missing:
             raise InputError(f"Fruitlet {number} is not missing.")
-        self._scans = scans.add_hidden(missing.get(number or next(iter(missing), 0)))
+        self._editable = self._editable.add_hidden(missing.get(number or next(iter(missing), 0)))
 
     def confirm(self, same_cluster: bool | None = None) -> None:
         """Say at the tree that the list has all of the cluster's fruitlets, and nothing else.
 
-        Any missing fruitlet has then fallen, and further views add no fruit. A later `include`,
-        `exclude` or `add_hidden` takes the confirmation back.
+        Any missing fruitlet has then fallen, and further views add no fruit. If one shows any,
+        `next_step` is "confirm" again. A later `include`, `exclude` or `add_hidden` takes the
+        confirmation back.
 
         Args:
             same_cluster: Whether the previous scan is of this cluster too. If the two do not fit,
@@ -249,10 +247,16 @@ class Scan:
         if same_cluster not in (None, True, False):
             raise InputError(f"same_cluster must be True or False, not {same_cluster!r}.")
         self._require_view()
-        if same_cluster is not None:
-            self._scans = self._scans.reopen().confirm(bool(same_cluster))
-        elif not self._listed.is_confirmed:
-            self._scans = self._scans.confirm()
+        if same_cluster is None and self._listed.is_confirmed:
+            return
+        edited = self._editable
+        if same_cluster is not None:  # It replaces any earlier answer.
+            edited = edited.track((*self._earlier, edited.scan), self.day).reopen()
+            if same_cluster:
+                edited = edited.mark_same_cluster()
+            while not same_cluster and (earlier_day := edited.listed.compared_with):
+                edited = edited.select(earlier_day).mark_other_cluster().select(self.day)
+        self._editable = edited.confirm(is_at_tree=True)
 
     def _require_view(self) -> None:
         if not self._listed.used:
@@ -280,7 +284,8 @@ class Scan:
     def ambiguity(self) -> str | None:
         """Why this may be the wrong cluster, or None.
 
-        It is "which_cluster", "unlike_last_visit" or "mixed_views". Check the tag and the images.
+        It is "which_cluster", "unlike_last_visit", "after_bare" or "mixed_views". Check the tag and
+        the images.
         """
         return self._listed.ambiguity
 
@@ -405,20 +410,19 @@ class Scan:
     @property
     def visits(self) -> tuple[ScanInput, ...]:
         """The internal records of this and the earlier visits. Their fields may change."""
-        return self._scans.scans if self._views else self._scans.scans[:-1]
+        return self._editable.scans if self._views else self._editable.scans[:-1]
 
     @property
     def _views(self) -> tuple[View, ...]:
-        return self._scans.scans[-1].views
+        return self._editable.scans[-1].views
 
     @property
     def _listed(self) -> FruitletList:
-        return self._scans.listed if self._filmed is None else self._scans.listed.conclude()
+        return self._editable.listed if self._filmed is None else self._editable.listed.conclude()
 
     def _take_video(self, filmed: VideoScan) -> None:
         self._filmed = filmed
-        for view in filmed.views:
-            self._scans = self._scans.add_view(view)
+        self._editable = self._editable.add_views(*filmed.views)
 
     def __repr__(self) -> str:
         listed = self._listed

@@ -11,7 +11,7 @@ from datetime import date
 import numpy as np
 
 from fieldcam.growth.rates import judge_growth
-from fieldcam.tracking.fusion import fuse_views, list_distinct
+from fieldcam.tracking.fusion import fuse_views, is_usable, list_distinct
 from fieldcam.tracking.missing import PositionEstimate, compare_side_visibility
 from fieldcam.tracking.reconstruction import Landmark, Reconstruction
 from fieldcam.tracking.tracker import Tracking
@@ -72,6 +72,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     ambiguity = tracking.ambiguities.get(day)
     known_days = [known_on for known_on in tracking.outcomes if known_on <= day]
     unaided = tracking.unaided.get(day)
+    disagreements = tracking.disagreements.get(day, ())
+    next_number = tracking.next_number
     tracking = tracking.unknown.get(day, tracking)
     scan = tracking.scans.get(day) or ScanInput(day, ())
     reconstruction = tracking.reconstructions.get(day) or Reconstruction()
@@ -97,7 +99,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         unaided = sum(bool(row.refs) for row in rows)
     used_ids = tuple(view.id for view in used_views)
     are_all_interrupted = bool(used_ids) and scan.interrupted_views.issuperset(used_ids)
-    is_disputed = scan.confirmation is not None and scan.confirmation.is_disputed
+    visits = (visit for track in tracking.tracks for visit in track.visits.items())
+    photographed_days = [seen_on for seen_on, visit in visits if seen_on < day and visit.refs]
     unlisted = _find_unlisted(scan, rows, _find_center_mm(reconstruction, positions))
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
     is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
@@ -115,8 +118,11 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         unaided=unaided if scan.source.is_camera else None,
         unlisted=tuple(landmark.refs for landmark in unlisted),
         best_view=_choose_best_view(used_views, rows, unlisted),
-        is_changed=scan.is_corrected or is_disputed,
-        is_confirmed=scan.confirmation is not None and not is_disputed,
+        is_changed=scan.is_touched,
+        is_confirmed=scan.checked.confirmation is not None and not disagreements,
+        disagreements=disagreements,
+        compared_with=max(photographed_days, default=None),
+        next_number=next_number,
         is_complete=scan.is_complete,
     )
     return _add_steps(listed, scan, reconstruction, position_estimates)
@@ -141,7 +147,10 @@ def _add_steps(
     if listed.ambiguity is not None:
         by_views = NextStep.CONFIRM
     final_step = NextStep.CONFIRM if listed.needs_check else by_views
-    sought = [row for row in rows if row.number in scan.sought and row.diameter_mm is None]
+    sought = []
+    usable_ids = [view.id for view in scan.views if is_usable(view)]
+    if usable_ids[-1:] == [scan.checked.search_after]:
+        sought = [row for row in rows if row.presence is Presence.SEEN and not row.refs]
     next_step = _choose_step(rows, scan.views, reconstruction, positions, by_views)
     if next_step is by_views:  # It needs no view, although it may need a check.
         next_step = final_step
@@ -165,7 +174,8 @@ def _find_unlisted(
     unlisted = []
     for landmark in reconstruction.landmarks:
         distance_mm = min(math.dist(landmark.center_mm, anchor_mm) for anchor_mm in anchors_mm)
-        if distance_mm < NEARBY_MM and listed_refs.isdisjoint(landmark.refs):
+        is_near = distance_mm < NEARBY_MM or landmark in reconstruction.target
+        if is_near and listed_refs.isdisjoint(landmark.refs):
             unlisted.append(landmark)
     return unlisted
 
@@ -198,7 +208,7 @@ def _pair_lost_with_new(tracking: Tracking, days: Container[date]) -> dict[int, 
     """Map the number of each lost fruitlet to that of a fruitlet that was new on the same day.
 
     The two may be one fruitlet, and counting both would inflate the crop load. Only the scans of
-    `days` give pairs. There is no pair if the operator answered for the lost fruitlet or confirmed
+    `days` give pairs. There is no pair if the operator answered for the lost fruitlet or entered
     the new one's number.
     """
     lost_by_day: dict[date, list[int]] = {}
@@ -209,8 +219,8 @@ def _pair_lost_with_new(tracking: Tracking, days: Container[date]) -> dict[int, 
     for track in tracking.tracks:
         first_day = min(track.visits)
         first_visit = track.visits[first_day]
-        is_unconfirmed_detection = bool(first_visit.refs) and not first_visit.by_hand
-        if first_day in days and is_unconfirmed_detection and lost_by_day.get(first_day):
+        is_unnamed = bool(first_visit.refs) and first_visit.entry_number is None
+        if first_day in days and is_unnamed and lost_by_day.get(first_day):
             lost_number = lost_by_day[first_day].pop(0)
             pairs[lost_number] = track.number
     return pairs
@@ -267,7 +277,8 @@ def _list_fruitlet(
         answer=today.answer,
         refs=today.refs,
         earlier_refs=tuple(ref for visit in earlier for ref in visit.refs),
-        is_confirmed=today.by_hand,
+        entry_number=today.entry_number,
+        is_fall_stated=today.is_fall_stated,
         source=source,
         camera_mm=today.camera_mm,
         confidence=today.sighting.confidence,

@@ -5,14 +5,14 @@ be occluded. Where a view shows the background, it would have been detected. The
 views is combined by Bayes' rule, and the operator's answer overrides it.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import date
 
 import numpy as np
 
 from fieldcam.tracking.reconstruction import MIN_SEPARATION, Reconstruction
-from fieldcam.tracking.tracks import F64, AbsenceAnswer, ScanInput, Track, TrackedVisit
+from fieldcam.tracking.tracks import F64, TrackedVisit
 from fieldcam.tracking.visibility import estimate_miss_probability, measure_visible_fraction
 from fieldcam.types import Answer, Presence
 
@@ -89,38 +89,7 @@ def update_fall_probability(before: float, miss_probability: float) -> float:
     return prior / (prior + (1 - prior) * miss_probability)
 
 
-def classify_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tuple[Track, ...]:
-    """Mark each absence as fallen or not seen, by the operator's answer or else by the views.
-
-    A fallen fruitlet stays fallen. If a later visit finds it, it had only been hidden.
-    """
-    answers = _index_answers(tracks, scans)
-    settled = []
-    for track in tracks:
-        visits = {
-            day: _apply_answer(visit, answers.get((day, track.number)))
-            for day, visit in track.visits.items()
-        }
-        settled.append(Track(track.number, _mark_falls(visits)))
-    return tuple(settled)
-
-
-def _index_answers(
-    tracks: Sequence[Track], scans: Sequence[ScanInput]
-) -> dict[tuple[date, int], AbsenceAnswer]:
-    """Return the operator's answers about missing fruitlets, by day and current fruitlet number."""
-    numbers = {ref: track.number for track in tracks for ref in track.refs}
-    answers: dict[tuple[date, int], AbsenceAnswer] = {}
-    for scan in scans:
-        for answered in scan.answers:
-            number = answered.number
-            if answered.detection is not None:  # Its number may have changed since the answer.
-                number = numbers.get(answered.detection, number)
-            answers[scan.day, number] = answered
-    return answers
-
-
-def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]:
+def mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]:
     """Return a fruitlet's visits, with its absences marked as fallen from the day of its fall.
 
     It cannot have fallen before it was last seen. After that, the operator's answer decides, or
@@ -139,21 +108,3 @@ def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]
         if has_fallen:
             marked[day] = replace(visit, sighting=replace(visit.sighting, presence=Presence.FALLEN))
     return marked
-
-
-def _apply_answer(visit: TrackedVisit, answered: AbsenceAnswer | None) -> TrackedVisit:
-    """Return a fruitlet's visit with the operator's answer about it, if there is one.
-
-    The answer changes the sighting only if no view shows the fruitlet and it has no size. Falls are
-    marked afterward, by `_mark_falls`.
-    """
-    if answered is None:
-        return visit
-    sighting = visit.sighting
-    if not visit.refs and sighting.diameter_mm is None:
-        if answered.is_present:
-            sighting = replace(sighting, presence=Presence.SEEN)
-        elif answered.answer is Answer.FALLEN and visit.is_present:
-            # It counted as seen only because it was added by hand, which would rule out a fall.
-            sighting = replace(sighting, presence=Presence.NOT_SEEN)
-    return replace(visit, sighting=sighting, answer=answered.answer)

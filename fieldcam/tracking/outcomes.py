@@ -41,7 +41,7 @@ def decide_outcome(
             return ScanOutcome.UNKNOWN
         have_all_fallen = bool(rows) and all(row.answer is Answer.FALLEN for row in rows)
         is_still_bare = was_bare and ambiguity is None and bool(conclusive_views)
-        if scan.is_complete or have_all_fallen or is_still_bare:
+        if scan.is_bare or have_all_fallen or is_still_bare:
             return ScanOutcome.BARE
         return ScanOutcome.UNKNOWN
     # Views that do not fit the others are left out. If they are a minority, the list stands.
@@ -49,9 +49,7 @@ def decide_outcome(
     is_outvoted = ambiguity is Ambiguity.MIXED_VIEWS and is_minority
     if (ambiguity is not None and not is_outvoted) or not scan.is_ready:
         return ScanOutcome.UNKNOWN
-    if scan.calipers is not None:
-        return ScanOutcome.MEASURED
-    if scan.confirmation is not None:
+    if scan.is_sheet or scan.checked.confirmation is not None:
         return ScanOutcome.MEASURED
     if any(ref.view in conclusive_views for row in rows for ref in row.refs):
         return ScanOutcome.MEASURED

@@ -1,6 +1,6 @@
 """The 3D landmarks that one visit's views show, and their membership in the tagged cluster.
 
-`fusion.py` makes a reconstruction from the views. The operator's removals, numbers and members are
+`fusion.py` makes a reconstruction from the views. A stored list's outlines, removals and rows are
 applied here.
 """
 
@@ -21,13 +21,14 @@ from fieldcam.tracking.tracks import (
     FIRST_OUTLINE_ID,
     ScanInput,
     SizeEstimate,
-    StoredNumber,
     View,
     combine_views,
+    find_refs,
     is_replaced,
 )
 from fieldcam.tracking.visibility import estimate_miss_probability
 from fieldcam.types import Detection, DetectionRef, Flag, Sighting, TagPose
+from fieldcam.types.checked_lists import CheckedRow
 from fieldcam.types.pass_results import OutlineRef, PassFruit
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 
@@ -67,6 +68,11 @@ class LandmarkObservation:
     def ref(self) -> DetectionRef:
         """The reference to the fruitlet in its result."""
         return DetectionRef(self.view.id, self.fruitlet.id)
+
+    @property
+    def is_removed(self) -> bool:
+        """Whether the operator took it off the list."""
+        return self.fruitlet.id in self.view.struck_out
 
     @property
     def measurement(self) -> Detection | PassFruit:
@@ -365,119 +371,44 @@ def _find_landmark_at(
     return min(gaps_px, key=gaps_px.__getitem__, default=None)
 
 
-def remove_struck(
-    reconstruction: Reconstruction, stored: Collection[DetectionRef]
-) -> Reconstruction:
-    """Return a reconstruction without the landmarks that the operator struck out in any view.
+def locate_rows(
+    reconstruction: Reconstruction, scan: ScanInput
+) -> tuple[Reconstruction, dict[Landmark, CheckedRow]]:
+    """Find the rows of a scan's stored list among the landmarks of its fused views.
 
-    A landmark survives if another of its detections has a stored number or is the operator's own
-    outline. The strike then meant a duplicate, and only the struck detection is removed.
-
-    Args:
-        reconstruction: The reconstruction of all detections, including the struck ones.
-        stored: The detections that have a stored number.
-    """
-    landmarks = []
-    for landmark in reconstruction.landmarks:
-        rest = [
-            observation
-            for observation in landmark.observations
-            if observation.fruitlet.id not in observation.view.struck_out
-        ]
-        if len(rest) == len(landmark.observations):
-            landmarks.append(landmark)
-        elif any(
-            observation.ref in stored or Flag.MANUAL in observation.fruitlet.flags
-            for observation in rest
-        ):
-            landmarks.append(make_landmark(rest, dict(reconstruction.poses)))
-    if landmarks == list(reconstruction.landmarks):
-        return reconstruction  # Reusing the object keeps its cached properties.
-    return replace(reconstruction, landmarks=tuple(landmarks))
-
-
-def apply_numbers(
-    reconstruction: Reconstruction, stored: Mapping[DetectionRef, StoredNumber]
-) -> tuple[Reconstruction, dict[Landmark, StoredNumber]]:
-    """Give a reconstruction's landmarks the numbers that are `stored` for their detections.
-
-    If a landmark's detections have different numbers, it takes the operator's, or else the most
-    frequent one. Landmarks with the same number are joined, unless one view shows both. In that
-    case, the landmark with the weaker claim gets no number.
+    Each row keeps its own detections, even if fusion now groups them differently, and gains the
+    others of their landmarks. A row that has lost all of its detections is left out.
 
     Returns:
-        The reconstruction with the joined landmarks, and the number of each landmark that has one,
-        in the order in which the numbers were last stored.
+        The reconstruction with one landmark for each row, without the removed fruit, and with the
+        added fruit as `stated`; and the row of each of those landmarks.
     """
-    claims = {}
+    rows = scan.checked.rows
+    owners = {ref: row for row in rows for ref in find_refs(scan.views, row.pixels)}
+    groups: dict[CheckedRow | Landmark, list[LandmarkObservation]] = {}
     for landmark in reconstruction.landmarks:
-        counts = Counter(stored[ref] for ref in landmark.refs if ref in stored)
-        if counts:
-            claims[landmark] = max(
-                counts, key=lambda number: (number.is_by_hand, number.is_confirmed, counts[number])
-            )
-    # Confirmed numbers are given out first, and then those of the landmarks with the most
-    # detections.
-    by_priority = sorted(
-        claims, key=lambda landmark: (not claims[landmark].is_confirmed, -len(landmark.refs))
-    )
+        votes = Counter(owners[ref] for ref in landmark.refs if ref in owners)
+        kept = [seen for seen in landmark.observations if not seen.is_removed]
+        if votes:
+            ((main_row, _),) = votes.most_common(1)
+            for seen in kept:
+                groups.setdefault(owners.get(seen.ref, main_row), []).append(seen)
+        elif len(kept) == len(landmark.observations):
+            groups[landmark] = kept
 
-    landmarks = list(reconstruction.landmarks)
-    # The first landmark to claim a number owns it. Later ones are joined to it, or get no number.
-    owners: dict[int, tuple[Landmark, StoredNumber]] = {}
-    for landmark in by_priority:
-        value = claims[landmark].value
-        if value not in owners:
-            owners[value] = (landmark, claims[landmark])
-            continue
-        owner, number = owners[value]
-        owner_views = {ref.view for ref in owner.refs}
-        if owner_views.isdisjoint(ref.view for ref in landmark.refs):
-            joined = replace(owner, observations=owner.observations + landmark.observations)
-            landmarks[landmarks.index(owner)] = joined
-            landmarks.remove(landmark)
-            owners[value] = (joined, number)
+    unchanged = {landmark.observations: landmark for landmark in reconstruction.landmarks}
+    landmarks = []
+    located = {}
+    for owner, observations in groups.items():
+        known = unchanged.get(tuple(observations))
+        landmarks.append(known or make_landmark(observations, dict(reconstruction.poses)))
+        if isinstance(owner, CheckedRow):
+            located[landmarks[-1]] = owner
+    stated = frozenset(landmark for landmark, row in located.items() if row.is_added)
     # An unchanged reconstruction keeps its cached properties.
-    if len(landmarks) != len(reconstruction.landmarks):
-        reconstruction = replace(reconstruction, landmarks=tuple(landmarks))
-    positions = {number: index for index, number in enumerate(stored.values())}
-    return reconstruction, dict(sorted(owners.values(), key=lambda owner: positions[owner[1]]))
-
-
-def select_current_numbers(
-    reconstruction: Reconstruction, scan: ScanInput
-) -> dict[DetectionRef, StoredNumber]:
-    """Return a scan's stored numbers, without those of fruit that the operator has ruled out.
-
-    Such a number may since have gone to another fruit, to which `apply_numbers` would join it.
-    """
-    if scan.confirmation is None:
-        candidates = apply_members(reconstruction, scan).candidates
-    else:  # A confirmed fruitlet may consist of several landmarks.
-        confirmed = frozenset[DetectionRef]().union(*scan.confirmation.members.values())
-        candidates = [found for found in reconstruction.landmarks if confirmed & set(found.refs)]
-    refs = {ref for landmark in candidates for ref in landmark.refs}
-    return {ref: number for ref, number in scan.numbers.items() if ref in refs or number.is_by_hand}
-
-
-def apply_members(reconstruction: Reconstruction, scan: ScanInput) -> Reconstruction:
-    """Return a reconstruction that knows which landmarks the operator said are the cluster's.
-
-    A confirmation outranks the scan's other statements.
-    """
-    if scan.confirmation is not None:
-        found = (reconstruction.find_landmark(refs) for refs in scan.confirmation.members.values())
-        return replace(reconstruction, stated=frozenset(filter(None, found)), is_closed=True)
-    included = set(scan.included)
-    chosen_in = [view for view, _ in reconstruction.poses if view.cluster is not None]
-    for view in chosen_in[-1:]:
-        included.update(DetectionRef(view.id, fruitlet.id) for fruitlet in view.target)
-    if scan.included:  # Judging the others again must not drop a fruit that a person has named.
-        included.update(ref for ref, number in scan.numbers.items() if number.is_by_hand)
-    stated = {landmark for landmark in reconstruction.landmarks if included & set(landmark.refs)}
-    if not stated:
-        return reconstruction  # Reusing the object keeps its cached properties.
-    return replace(reconstruction, stated=frozenset(stated))
+    if stated or tuple(landmarks) != reconstruction.landmarks:
+        reconstruction = replace(reconstruction, landmarks=tuple(landmarks), stated=stated)
+    return reconstruction, located
 
 
 @lru_cache(maxsize=64)

@@ -9,7 +9,6 @@ from functools import lru_cache
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.association import ExpectedFruitlet, match_visit
 from fieldcam.tracking.fusion import fuse_views
-from fieldcam.tracking.reconstruction import remove_struck
 from fieldcam.tracking.tracks import View
 from fieldcam.types import DetectionRef
 
@@ -22,7 +21,8 @@ def match_discarded_pass(
 
     A detection is left out if its match is uncertain, or if the views may show another cluster.
     """
-    before, now = (remove_struck(fuse_views(pass_views), ()) for pass_views in (discarded, views))
+    before = fuse_views(discarded)
+    now = fuse_views(views)
     if not before.target or not now.landmarks:
         return {}
     predicted = [

@@ -4,19 +4,16 @@ Visits are processed in date order, and each is matched only to those before it.
 therefore never changes the matches on an earlier one. A scan extends the tracks only if its outcome
 is known, so a failed or ambiguous one is no reference for the next.
 
-A stored number decides which track a detection joins, and geometry decides for the others. New
-tracks take the lowest numbers that were never used, in order of appearance and decreasing size.
-Caliper sizes are entered under the same numbers.
-
-A confirmation fixes the members of one list, and says nothing about another visit. Only a person's
-answer that two lists are not of one cluster reaches back, and makes the earlier scans unknown.
+The tracker proposes the members of a list that nobody has touched. Of a stored list, it only links
+the rows, and reports what disagrees with them. A person's entry decides its own row's link, and
+geometry decides the others. A number is a label, which a track gets on its first visit.
 """
 
 import math
-from collections.abc import Collection, Iterable, Mapping, Sequence, Set
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from itertools import product
+from itertools import count, product
 from typing import Self
 
 import numpy as np
@@ -30,36 +27,31 @@ from fieldcam.tracking.baselines import track_by_baseline
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import (
     PositionEstimate,
-    classify_absences,
     estimate_occlusion_probability,
+    mark_falls,
     update_fall_probability,
 )
 from fieldcam.tracking.outcomes import decide_outcome
-from fieldcam.tracking.reconstruction import (
-    Landmark,
-    Reconstruction,
-    apply_members,
-    apply_numbers,
-    remove_struck,
-    select_current_numbers,
-)
+from fieldcam.tracking.reconstruction import Landmark, Reconstruction, locate_rows
 from fieldcam.tracking.tracks import (
-    F64,
     Association,
-    CaliperSize,
+    RowEntry,
     ScanInput,
     SizeRule,
-    StoredNumber,
     Track,
     TrackedVisit,
     combine_views,
+    find_refs,
 )
-from fieldcam.types import Answer, DetectionRef, NumberScope, Presence, Sighting, SizeSource
-from fieldcam.types.fruitlet_lists import Ambiguity, ScanOutcome
+from fieldcam.types import Answer, DetectionRef, Presence, Sighting
+from fieldcam.types.checked_lists import UNTOUCHED, Absence, CheckedRow, Pixels
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
+SWAP_SCORE = 1e-6
+"""The two partners that a person's match leaves over are paired, if neither has a better one."""
 MAX_RELATIVE_SD = 0.2
 """A camera's size with a larger standard deviation, relative to itself, is not reported."""
 SIZE_RANK_CONFIDENCE = 0.5
@@ -70,6 +62,7 @@ INLIERS_PER_OUTLIER = 4
 """This many views that agree outweigh one that shows the tag beside other fruit."""
 CLEAR_MATCH_PROBABILITY = 0.999
 """A scan settles a doubted first visit if the two show one cluster with this probability."""
+_SEEN = TrackedVisit(Sighting(Presence.SEEN))
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
 
@@ -89,74 +82,83 @@ class Tracking:
     """The provisional tracks up to each scan with an unknown outcome, which `tracks` omits."""
     unaided: Mapping[date, int] = field(default_factory=dict)
     """For each scan that a person has corrected, the fruitlets that its views alone would list."""
+    disagreements: Mapping[date, tuple[Disagreement, ...]] = field(default_factory=dict)
+    next_number: int = 1
+    """As in `FruitletList`."""
 
 
 def track_fruitlets(
     scans: Sequence[ScanInput],
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
-    used: Collection[int] = (),
 ) -> Tracking:
     """Track each fruitlet of a cluster from its first appearance through all later visits.
 
     Args:
         scans: The cluster's scans in date order.
-        method: How to match fruitlets. All but GEOMETRY are baselines that ignore stored numbers.
+        method: How to match fruitlets. All but GEOMETRY are baselines that ignore stored lists.
         size_rule: How to combine a fruitlet's sizes in one visit; by default, the method's rule.
-        used: The numbers that were ever given out, which no new fruitlet gets.
     """
     rule = size_rule or method.size_rule
     by_day = {scan.day: scan for scan in scans}
     if method is not Association.GEOMETRY:
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
         outcomes = dict.fromkeys(by_day, ScanOutcome.MEASURED)
-        return Tracking(by_day, classify_absences(tracks, scans), outcomes=outcomes)
+        return Tracking(by_day, tuple(tracks), outcomes=outcomes)
 
-    stored = {number.value for scan in scans for number in scan.numbers.values()}
-    tracker = _Tracker(rule, stored.union(used))
+    tracker = _Tracker(rule, _list_reserved_numbers(scans))
     outcomes = {}
     ambiguities: dict[date, Ambiguity | None] = {}
+    disagreements = {}
     unaided = {}
-    trackers: dict[date, _Tracker] = {}  # The state after each scan, whatever its outcome.
-    was_bare = False
+    unknown = {}
+    next_number = 1
     doubted_first_visits: list[_Tracker] = []
     for scan in scans:
-        is_corrected = any(view.original is not None for view in scan.views)
-        if is_corrected or scan.included or scan.confirmation is not None:
+        if scan.is_touched:
             trial = tracker.copy()
             trial.add(ScanInput(scan.day, tuple(view.unaided for view in scan.views)))
             unaided[scan.day] = sum(bool(track.visits[scan.day].refs) for track in trial.tracks)
-        if tracker.find_link_answer(scan) is False:
-            tracker, denied_days = tracker.drop_photographed_scans()
-            for day in denied_days:
-                del outcomes[day]
-                ambiguities[day] = Ambiguity.UNLIKE_LATER_VISIT
-        extended = trackers[scan.day] = tracker.copy()
-        ambiguity = ambiguities[scan.day] = extended.add(scan)
-        tracks = list(extended.build_tracking().tracks)
-        outcome = decide_outcome(scan, extended.reconstruction, tracks, ambiguity, was_bare)
-        was_bare = outcome.leaves_bare(was_bare, scan.has_counted_fruit)
+        extended = tracker.copy()
+        outcome = extended.add(scan)
+        ambiguities[scan.day] = extended.ambiguity
+        disagreements[scan.day] = tuple(
+            kind for kind in Disagreement if kind in extended.disagreements
+        )
         is_first = not tracker.history
         if outcome is ScanOutcome.UNKNOWN:
-            if is_first and ambiguity is Ambiguity.WHICH_CLUSTER:
+            unknown[scan.day] = extended.build_tracking()
+            tracker.is_bare = extended.is_bare
+            if is_first and extended.ambiguity is Ambiguity.WHICH_CLUSTER:
                 doubted_first_visits.append(extended)
-            continue
-        tracker = extended
-        if is_first and (joined := _settle_first_visit(doubted_first_visits, extended)):
-            tracker = joined
-            settled, _ = joined.history[0]
-            ambiguities[settled.day] = None
-            outcomes[settled.day] = ScanOutcome.MEASURED
-        outcomes[scan.day] = outcome
-    tracking = tracker.build_tracking()
-    unknown = {}
-    for day in trackers.keys() - outcomes.keys():
-        # Its new fruit must not share a number with that of a later scan, stored or not.
-        later = {track.number for track in tracking.tracks if min(track.visits) > day}
-        unknown[day] = replace(trackers[day], used=trackers[day].used | later).build_tracking()
+        else:
+            if is_first and (joined := _settle_first_visit(doubted_first_visits, extended)):
+                extended = joined
+                settled, _ = joined.history[0]
+                del unknown[settled.day]
+                ambiguities[settled.day] = None
+                outcomes[settled.day] = ScanOutcome.MEASURED
+            tracker = extended
+            outcomes[scan.day] = outcome
+        next_number = max(next_number, max(extended.used_numbers, default=0) + 1)
     return replace(
-        tracking, ambiguities=ambiguities, outcomes=outcomes, unknown=unknown, unaided=unaided
+        tracker.build_tracking(),
+        ambiguities=ambiguities,
+        outcomes=outcomes,
+        unknown=unknown,
+        unaided=unaided,
+        disagreements=disagreements,
+        next_number=next_number,
     )
+
+
+def _list_reserved_numbers(scans: Iterable[ScanInput]) -> frozenset[int]:
+    """Return the numbers of the added fruitlets that no photo shows, which have no other name."""
+    numbers: set[int | None] = set()
+    for scan in scans:
+        numbers.update(entry.number for entry in scan.entries if entry.is_new and not entry.pixels)
+        numbers.update(row.number for row in scan.checked.rows if not (row.pixels or row.earlier))
+    return frozenset(filter(None, numbers))
 
 
 def _settle_first_visit(doubted: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":
@@ -193,18 +195,24 @@ def _has_mixed_views(scan: ScanInput, reconstruction: Reconstruction) -> bool:
     return outlier_views * INLIERS_PER_OUTLIER > len(reconstruction.poses)
 
 
-def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
-    """Complete a baseline's tracks with the caliper sheets, and with an entry for each absence."""
+def _add_other_days(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> list[Track]:
+    """Complete a baseline's tracks with the caliper sheets, the answers and the absences."""
     by_number = {track.number: dict(track.visits) for track in tracks}
+    numbers = {ref: track.number for track in tracks for ref in track.refs}
+    views = [view for scan in scans for view in scan.views]
     for scan in scans:
-        if scan.calipers is not None:
-            for number, sighting in scan.calipers.items():
-                by_number.setdefault(number, {})[scan.day] = TrackedVisit(sighting)
+        for entry in scan.entries:
+            named = [numbers[ref] for ref in find_refs(views, entry.pixels) if ref in numbers]
+            number = named[-1] if named else entry.number
+            if scan.is_sheet or (entry.answer and number in by_number):
+                visits = by_number.setdefault(number, {})
+                visits[scan.day] = visits.get(scan.day, _NOT_SEEN).with_entry(entry)
     completed = []
     for number, visits in sorted(by_number.items()):
-        first_day = min(visits)
-        days = [scan.day for scan in scans if scan.day >= first_day]
-        completed.append(Track(number, {day: visits.get(day, _NOT_SEEN) for day in days}))
+        days = [scan.day for scan in scans if scan.day >= min(visits)]
+        completed.append(
+            Track(number, mark_falls({day: visits.get(day, _NOT_SEEN) for day in days}))
+        )
     return completed
 
 
@@ -212,8 +220,7 @@ def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list
 class _ActiveTrack:
     """The mutable state of one fruitlet's track while scans are being added."""
 
-    number: int | None = None
-    """None until a stored number, or the end of tracking, gives it one."""
+    number: int
     visits: dict[date, TrackedVisit] = field(default_factory=dict)
     position: PositionEstimate | None = None
     """Its position in the latest reconstruction, or None if no view has shown it."""
@@ -226,12 +233,19 @@ class _ActiveTrack:
 
     The visits do not add up, because the same tag and neighbors would mislead each of them.
     """
-    is_confirmed: bool = False
-    """Whether the operator gave or checked its number in its last photos."""
+    is_pinned: bool = False
+    """Whether a person has entered something under its number, which then never changes."""
+    is_ruled_out: bool = False
+    """Whether the last complete list lacked it, and nobody has accepted it since."""
 
     @property
     def refs(self) -> list[DetectionRef]:
         return [ref for visit in self.visits.values() for ref in visit.refs]
+
+    def had_fallen(self, today: date) -> bool:
+        """Return whether it had fallen by the last visit before `today`."""
+        earlier = mark_falls({day: visit for day, visit in self.visits.items() if day < today})
+        return bool(earlier) and earlier[max(earlier)].sighting.presence is Presence.FALLEN
 
     def was_present(self, today: date) -> bool:
         """Return whether the last visit before `today` saw it on the tree."""
@@ -269,26 +283,43 @@ class _ActiveTrack:
 
 
 @dataclass(slots=True, eq=False)
+class _Statements:
+    """What a person has stated about one scan, in terms of its landmarks and the tracks."""
+
+    rows: dict[Landmark, CheckedRow]
+    """The photographed members of a stored list."""
+    entries: dict[Landmark, RowEntry] = field(default_factory=dict)
+    other_entries: dict[_ActiveTrack, RowEntry] = field(default_factory=dict)
+    """The entries about fruitlets that the person did not have in these views."""
+    untied: list[RowEntry] = field(default_factory=list)
+    """The entries that name a photographed fruitlet only by its number."""
+    links: dict[Landmark, _ActiveTrack | None] = field(default_factory=dict)
+    """The matches that geometry does not decide. None stands for a new fruitlet."""
+    hidden: list[_ActiveTrack] = field(default_factory=list)
+    absences: dict[_ActiveTrack, Absence] = field(default_factory=dict)
+
+
+@dataclass(slots=True, eq=False)
 class _Tracker:
     """The mutable state of tracking one cluster, which is extended by one scan at a time."""
 
     rule: SizeRule
-    used: set[int]
+    reserved_numbers: frozenset[int]
+    last_number: int = 0
+    """The highest `CheckedList.last_number` so far."""
     tracks: list[_ActiveTrack] = field(default_factory=list)
-    reconstruction: Reconstruction = field(default_factory=Reconstruction)
-    numbers: Mapping[Landmark, StoredNumber] = field(default_factory=dict)
-    """The stored numbers of the reconstruction's landmarks."""
-    reference: tuple[date, Reconstruction] | None = None
-    """The latest reconstruction that has a usable view, in whose frame the tracks are."""
-
-    is_vouched_for: bool = False
-    """Whether the operator said that today's list is of the tag's cluster."""
-    is_linked: bool = False
-    """Whether the operator said that today's views and the reference show one cluster."""
-    same_cluster: float = 0.0
-    """The probability that the latest views that were matched show the tracked fruit."""
     history: tuple[tuple[ScanInput, Reconstruction], ...] = ()
     """The scans that were added, each with its reconstruction."""
+    is_bare: bool = False
+    has_complete_list: bool = False
+
+    # These are about the latest scan.
+    scan: ScanInput = field(default=ScanInput(date.min, ()))
+    reconstruction: Reconstruction = field(default_factory=Reconstruction)
+    same_cluster: float = 0.0
+    """The probability that the latest views that were matched show the tracked fruit."""
+    ambiguity: Ambiguity | None = None
+    disagreements: set[Disagreement | None] = field(default_factory=set)
 
     def copy(self) -> Self:
         """Return a tracker that can be extended without changing this one."""
@@ -298,455 +329,343 @@ class _Tracker:
         ]
         return replace(self, tracks=tracks)
 
+    @property
+    def used_numbers(self) -> set[int]:
+        """The numbers that no new track gets, unless it had one of them on a stored list."""
+        numbers = {track.number for track in self.tracks}
+        return numbers.union(self.reserved_numbers, range(1, self.last_number + 1))
+
     def list_refs(self, day: date) -> set[DetectionRef]:
         """Return the detections that are on the list of a scan, which must be the latest."""
         return {ref for track in self.tracks for ref in track.visits[day].refs}
 
-    def find_link_answer(self, scan: ScanInput) -> bool | None:
-        """Return whether a person said that the next scan is of the tracked cluster, if anyone did.
-
-        An answer is about the earlier list that the person saw, so it lapses once that has changed.
-        """
-        if scan.confirmation is None or scan.confirmation.link is None or self.reference is None:
-            return None
-        is_same, earlier = scan.confirmation.link
-        day, _ = self.reference
-        visits = (track.visits[day] for track in self.tracks if day in track.visits)
-        was_shown = [not earlier.isdisjoint(visit.refs) for visit in visits if visit.refs]
-        return is_same if 2 * sum(was_shown) > len(was_shown) else None
-
-    def drop_photographed_scans(self) -> tuple["_Tracker", list[date]]:
-        """Return a tracker with only the scans that have no views, and the days of the others."""
-        tracker = _Tracker(self.rule, self.used)
-        dropped = []
-        for scan, reconstruction in self.history:
-            if reconstruction.poses:
-                dropped.append(scan.day)
-            else:
-                tracker.add(scan)
-        return tracker, dropped
-
     def build_tracking(self) -> Tracking:
-        """Return the tracks so far. A later scan may still give a new one another number."""
-        numbered = self.copy()
-        numbered.number_tracks()  # No number is None after this, so `or 0` is only for typing.
+        """Return the tracks so far."""
         scans = {scan.day: scan for scan, _ in self.history}
         tracks = []
         position_estimates: dict[date, dict[int, PositionEstimate]] = {day: {} for day in scans}
-        for track in numbered.tracks:
-            tracks.append(Track(track.number or 0, track.visits))
+        for track in self.tracks:
+            tracks.append(Track(track.number, mark_falls(track.visits)))
             for day, position in track.positions.items():
-                position_estimates[day][track.number or 0] = position
+                position_estimates[day][track.number] = position
         tracks.sort(key=lambda track: track.number)
         reconstructions = {scan.day: reconstruction for scan, reconstruction in self.history}
-        return Tracking(
-            scans,
-            classify_absences(tracks, list(scans.values())),
-            reconstructions,
-            position_estimates,
-        )
+        return Tracking(scans, tuple(tracks), reconstructions, position_estimates)
 
-    def add(self, scan: ScanInput) -> Ambiguity | None:
-        """Extend the tracks by one scan, which must be later than those added before.
+    def add(self, scan: ScanInput) -> ScanOutcome:
+        """Extend the tracks by a scan that is later than the others, and return its outcome."""
+        self.reconstruction, rows = locate_rows(fuse_views(scan.views), scan)
+        if not self.reconstruction.poses:
+            scan = replace(scan, checked=UNTOUCHED)
+        self.scan = scan
+        self.disagreements = {scan.disagreement}
+        self.last_number = max(self.last_number, scan.checked.last_number)
+        statements = _Statements(rows)
+        self._locate_unseen_rows(statements)
+        self._locate_entries(statements)
 
-        Returns:
-            The reason why the scan may be of the wrong cluster, or None if there is none.
-        """
-        self._set_reconstruction(scan)
+        fits = self._add_views(statements) if self.reconstruction.poses else True
+        for entry in statements.untied:
+            named = self._get_track(entry.number) or self._start_track(entry.number)
+            statements.other_entries[named] = entry
+        self._add_unseen_rows(statements)
+        for track, entry in statements.other_entries.items():
+            self._apply_entry(track, entry)
+        self._apply_absences(statements, fits)
+        self.ambiguity = self._find_ambiguity(fits)
+        self._check_gain()
+
         self.history += ((scan, self.reconstruction),)
+        tracks = self.build_tracking().tracks
+        outcome = decide_outcome(scan, self.reconstruction, tracks, self.ambiguity, self.is_bare)
+        self.is_bare = outcome.leaves_bare(self.is_bare, scan.has_counted_fruit)
+        return outcome
 
-        # Record the fruitlets from each source: added by hand, on a caliper sheet, or in the views.
-        for number in sorted(scan.added):
-            self._find_or_start_track(number).visits[scan.day] = TrackedVisit(
-                Sighting(Presence.SEEN)
-            )
-        if scan.calipers is not None:
-            self._add_calipers(scan.day, scan.calipers)
-        fits_earlier_visits = True
-        if self.reconstruction.poses:
-            fits_earlier_visits = self._add_reconstruction(scan)
-            self.reference = scan.day, self.reconstruction
-        if scan.confirmation is not None:
-            self._keep_lost_members(scan.day, scan.confirmation.members)
-        for track in self.tracks:
-            today = track.visits.setdefault(scan.day, _NOT_SEEN)
-            if self.reconstruction.poses and track.position is not None:
-                track.positions[scan.day] = track.position
-            if scan.is_complete and not today.is_present:
-                track.fall_probability = 1.0
-                track.visits[scan.day] = replace(today, fall_probability=1.0)
+    # Finding what the statements are about.
 
-        self._apply_answers(scan)
-        for size in scan.sizes:
-            self._add_caliper_size(scan.day, size)
+    def _find_track(self, number: int | None, pixels: Pixels) -> _ActiveTrack | None:
+        """Return the track of a row that was shown, by its earlier detections if any remain.
 
-        if not fits_earlier_visits:
-            return Ambiguity.UNLIKE_LAST_VISIT
-        return self._find_ambiguity(scan)
-
-    def _keep_lost_members(self, day: date, members: Mapping[int, Set[DetectionRef]]) -> None:
-        """List each confirmed fruitlet that a new analysis has lost, or has joined to another."""
-        landmarks = {
-            number: self.reconstruction.find_landmark(refs) for number, refs in members.items()
-        }
-        for number, landmark in landmarks.items():
-            stored = None if landmark is None else self.numbers.get(landmark)
-            is_joined = stored is not None and stored.value != number and stored.value in members
-            if landmark is None or is_joined:
-                visits = self._find_or_start_track(number).visits
-                if not visits.get(day, _NOT_SEEN).is_present:
-                    visits[day] = TrackedVisit(Sighting(Presence.SEEN))
-
-    def _find_ambiguity(self, scan: ScanInput) -> Ambiguity | None:
-        """Return why a scan may be of the wrong cluster, although it fits earlier ones.
-
-        Returns None if the operator confirmed the cluster, or if there is no such reason.
+        Its number alone identifies only a fruitlet that no photo has shown.
         """
-        if self.is_vouched_for:
-            return None
-        memberships = [track.membership for track in self.tracks if track.visits[scan.day].refs]
-        if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
-            return Ambiguity.WHICH_CLUSTER
-        if _has_mixed_views(scan, self.reconstruction):
-            return Ambiguity.MIXED_VIEWS
-        return None
+        views = (view for scan, _ in self.history for view in scan.views)
+        owners = {ref: track for track in self.tracks for ref in track.refs}
+        for ref in reversed(find_refs(views, pixels)):
+            if ref in owners:
+                return owners[ref]
+        track = self._get_track(number)
+        return track if track is not None and track.position is None else None
 
-    def number_tracks(self) -> None:
-        """Give each track without a number the lowest one that was never used."""
-        taken = self.used | {track.number for track in self.tracks}
-        number = 1
-        for track in self.tracks:
-            if not track.number:
-                while number in taken:
-                    number += 1
-                track.number = number
-                number += 1
+    def _get_track(self, number: int | None) -> _ActiveTrack | None:
+        return next((track for track in self.tracks if track.number == number), None)
 
-    def _find_or_start_track(self, number: int) -> _ActiveTrack:
-        """Return the track with a number, starting one if there is none."""
-        for track in self.tracks:
-            if track.number == number:
-                return track
-        track = _ActiveTrack(number)
-        self.tracks.append(track)
-        return track
+    def _start_track(self, number: int | None) -> _ActiveTrack:
+        """Start a track with a number or, if that is None or taken, the lowest unused one."""
+        if number is None or self._get_track(number) is not None:
+            used = self.used_numbers
+            number = next(candidate for candidate in count(1) if candidate not in used)
+        self.tracks.append(_ActiveTrack(number, is_ruled_out=self.has_complete_list))
+        return self.tracks[-1]
 
-    def _find_track(self, number: int, detection: DetectionRef | None) -> _ActiveTrack | None:
-        """Return the track that an operator's statement is about, or None if there is none.
+    def _locate_unseen_rows(self, statements: _Statements) -> None:
+        """Find the tracks that a stored list calls hidden or missing."""
+        checked = self.scan.checked
+        for row in checked.rows:
+            if not row.pixels:
+                track = self._find_track(row.number, row.earlier)
+                if track is None or track in statements.hidden:
+                    track = self._start_track(row.number)
+                statements.hidden.append(track)
+        for missing in checked.confirmation.missing if checked.confirmation else ():
+            if (track := self._find_track(missing.number, missing.earlier)) is not None:
+                statements.absences[track] = missing.absence
 
-        The track with the statement's `detection` comes first, because its `number` may have
-        changed since the statement.
-        """
-        for track in self.tracks:
-            if detection in track.refs:
-                return track
-        for track in self.tracks:
-            if track.number == number:
-                return track
-        return None
-
-    def _add_caliper_size(self, day: date, size: CaliperSize) -> None:
-        """Give a fruitlet its caliper size, if that overrides the camera or the camera has none."""
-        self.number_tracks()  # The operator read its number from the screen.
-        if (track := self._find_track(size.number, size.detection)) is None:
-            return  # The operator has since chosen another cluster.
-        visit = track.visits[day]
-        if size.is_unmatched and visit.refs:
-            return  # An equal number does not prove that it is the fruit of the discarded pass.
-        if size.overrides_camera or visit.camera_mm is None:
-            confidence = visit.sighting.confidence
-            sized = Sighting(
-                Presence.SIZED, size.diameter_mm, confidence, None, SizeSource.CALIPERS
-            )
-            track.visits[day] = replace(visit, sighting=sized, fall_probability=0.0)
-            track.fall_probability = 0.0
-
-    def _add_calipers(self, day: date, sheet: Mapping[int, Sighting]) -> None:
-        """Extend the tracks by a day's caliper sheet, which has a sighting for each number."""
-        self.number_tracks()  # The operator read these numbers from the screen.
-        for number, sighting in sheet.items():
-            track = self._find_or_start_track(number)
-            track.visits[day] = TrackedVisit(sighting)
-            if sighting.presence is Presence.FALLEN:
-                track.fall_probability = 1.0
-            elif sighting.presence is not Presence.NOT_SEEN:
-                track.fall_probability = 0.0
-
-    def _set_reconstruction(self, scan: ScanInput) -> None:
-        """Fuse a scan's views, and apply what the operator said about them."""
-        reconstruction = remove_struck(fuse_views(scan.views), scan.numbers)
-        stored = select_current_numbers(reconstruction, scan)
-        reconstruction, numbers = apply_numbers(reconstruction, stored)
-        self.reconstruction = apply_members(reconstruction, scan)
-        candidates = self.reconstruction.candidates
-        self.numbers = {
-            landmark: number for landmark, number in numbers.items() if landmark in candidates
-        }
-        has_chosen_cluster = any(view.cluster is not None for view, _ in reconstruction.poses)
-        is_identified = scan.is_identified or has_chosen_cluster
-        self.is_vouched_for = is_identified or scan.confirmation is not None
-        self.is_linked = is_identified or self.find_link_answer(scan) is True
-
-    def _apply_answers(self, scan: ScanInput) -> None:
-        """Set the fall probability of each fruitlet that the operator called present or fallen."""
-        for answered in scan.answers:
-            track = self._find_track(answered.number, answered.detection)
-            if track is None:
+    def _locate_entries(self, statements: _Statements) -> None:
+        """Find the landmark or the track of each entry. A size without either gets its own row."""
+        scan = self.scan
+        for entry in scan.entries:
+            landmark = self.reconstruction.find_landmark(set(find_refs(scan.views, entry.pixels)))
+            track = self._find_track(entry.number, entry.pixels)
+            if entry.is_new and track is not None and track.visits:
+                track = None
+            if landmark is not None:
+                statements.entries[landmark] = entry
+                if entry.is_new or (track is not None and track not in statements.links.values()):
+                    statements.links[landmark] = track
                 continue
-            if answered.is_present:
-                track.fall_probability = 0.0
-            elif answered.answer is Answer.FALLEN:
-                track.fall_probability = 1.0
+            if track is None and not entry.is_new:
+                if (entry.pixels or entry.known_views) and scan.checked.confirmation is None:
+                    self.disagreements.add(Disagreement.CALIPERS)
+                if not entry.pixels and (entry.known_views or self._get_track(entry.number)):
+                    statements.untied.append(entry)
+                    continue
+                if scan.views and self._get_track(entry.number):
+                    continue  # An equal number does not prove that it is the same fruit.
+            if track is None and (entry.diameter_mm or scan.is_sheet):
+                track = self._start_track(entry.number)
+            if track is not None:
+                statements.other_entries[track] = entry
 
-    def _add_reconstruction(self, scan: ScanInput) -> bool:
+    # Matching the views.
+
+    def _add_views(self, statements: _Statements) -> bool:
         """Match the tracks to today's landmarks, and start tracks for the new fruitlets.
 
         Returns:
-            Whether the reconstruction fits the earlier visits. It does if there is none to compare
-            with.
+            Whether the views fit the earlier visits. They do if there is none to compare with.
         """
-        located = [track for track in self.tracks if track.position]
-        matched: list[Landmark] = []
-        fits = True
-        if located and self.reference:
-            last_day, last_reconstruction = self.reference
-            matched, fits = self._match_tracks(located, scan.day, last_day, last_reconstruction)
-        cluster = self._choose_members(matched)
-        new = sorted(
-            (landmark for landmark in cluster if landmark not in matched),
-            key=self._get_numbering_order,
-        )
-        if not fits and any(answered.answer is Answer.FALLEN for answered in scan.answers):
+        scan = self.scan
+        by_views = self.reconstruction
+        if scan.is_touched:
+            self._fill_hidden_rows(statements)
+            members = frozenset({*statements.rows, *statements.entries})
+            self.reconstruction = replace(by_views, stated=members, is_closed=True)
+        is_vouched_for = scan.checked.confirmation is not None or self._is_called_same(statements)
+        membership = (self.reconstruction if is_vouched_for else by_views).membership
+        membership = membership | dict.fromkeys(statements.entries, 1.0)
+        matched, fits = self._match_tracks(statements, membership)
+
+        reconstruction = self.reconstruction
+        cluster = reconstruction.expand_target(matched) if matched else reconstruction.target
+        if not statements.entries.keys() <= set(cluster):
+            cluster = reconstruction.expand_target([*matched, *statements.entries])
+        if not fits and any(entry.answer is Answer.FALLEN for entry in scan.entries):
             # That answer is about the earlier fruitlets. If all of them fell, the cluster is bare,
             # so fruit that may be a neighbor's is listed only if a person has referred to it.
-            named = {*self.numbers, *self.reconstruction.stated}
-            new = [landmark for landmark in new if landmark in named or landmark.is_manual]
-        self._start_tracks(new, scan.day, scan.sizes)
+            cluster = list(statements.rows | statements.entries)
+        new = [landmark for landmark in cluster if landmark not in matched]
+        new.sort(key=self._get_numbering_order)
+        matched |= self._place_new_landmarks(new, statements, membership)
+
+        for landmark, entry in statements.entries.items():
+            self._apply_entry(matched[landmark], entry)
+        for track in self.tracks:
+            if track.position is not None:
+                track.positions[scan.day] = track.position
         return fits
 
-    def _choose_members(self, matched: Sequence[Landmark]) -> list[Landmark]:
-        """Return today's landmarks that belong to the cluster, given those that continue a track.
-
-        Known members show which others belong. The tracker's own numbers count as such only if it
-        would now leave them out, so that storing the numbers of a list does not change that list.
-        """
+    def _fill_hidden_rows(self, statements: _Statements) -> None:
+        """Give a hidden row the one new fruit that fits it, and report any other new fruit."""
+        scan = self.scan
         reconstruction = self.reconstruction
-        known = [*matched, *filter(self._is_by_hand, self.numbers)]
-        members = reconstruction.expand_target(known) if known else reconstruction.target
-        if all(landmark in members for landmark in self.numbers):
-            return members
-        return reconstruction.expand_target([*matched, *self.numbers])
+        if scan.contradicting_views:
+            self.disagreements.add(Disagreement.OTHER_VIEWS)
+        if scan.checked.unlisted is None:
+            return
+        known = set(find_refs(scan.views, scan.checked.unlisted))
+        unlisted = (
+            landmark for landmark in reconstruction.landmarks if landmark not in statements.rows
+        )
+        changed = [landmark for landmark in unlisted if not known.issuperset(landmark.refs)]
+        if not changed:
+            return
+        likely: dict[Landmark, _ActiveTrack] = {}
+        if tracks := [track for track in self.tracks if track.position]:
+            probabilities = self._match_visit(tracks, {}).probabilities
+            for row, column in np.argwhere(probabilities >= MIN_MATCH_CONFIDENCE):
+                likely[reconstruction.landmarks[column]] = tracks[row]
+        cluster = reconstruction.expand_target(statements.rows)
+        candidates = [landmark for landmark in changed if landmark in cluster or landmark in likely]
+        for track in list(statements.hidden):
+            wanted = track if track.position else None
+            fitting = [landmark for landmark in candidates if likely.get(landmark) is wanted]
+            if len(fitting) == 1 and (wanted or track not in statements.other_entries):
+                statements.rows[fitting[0]] = CheckedRow(track.number)
+                statements.links[fitting[0]] = track
+                statements.hidden.remove(track)
+                candidates.remove(fitting[0])
+        if any(known.isdisjoint(landmark.refs) for landmark in candidates):
+            self.disagreements.add(Disagreement.NEW_FRUIT)
+
+    def _is_called_same(self, statements: _Statements) -> bool:
+        """Return whether a person said that most of this list and of the last are one cluster."""
+        views = [view for scan, _ in self.history for view in scan.views]
+        shown = set(find_refs([*views, *self.scan.views], self.scan.checked.same_cluster))
+        lists = [[landmark.refs for landmark in statements.rows]]
+        for scan, _ in reversed(self.history):
+            visits = (track.visits.get(scan.day, _NOT_SEEN) for track in self.tracks)
+            if earlier := [visit.refs for visit in visits if visit.refs]:
+                lists.append(earlier)
+                break
+        return all(2 * sum(map(shown.isdisjoint, rows)) < len(rows) for rows in lists)
+
+    def _match_visit(
+        self, tracks: Sequence[_ActiveTrack], stated: Mapping[int, int | None]
+    ) -> VisitMatching:
+        """Match tracks (the rows) to today's landmarks (the columns), as in `match_visit`."""
+        reconstruction = self.reconstruction
+        last, reference = next(visit for visit in reversed(self.history) if visit[1].poses)
+        constraints = dict(stated)
+        for column, landmark in enumerate(reconstruction.landmarks):
+            if reconstruction.is_closed and landmark not in reconstruction.stated:
+                constraints[column] = None
+        predicted = [track.predict(self.scan.day) for track in tracks]
+        days = (self.scan.day - last.day).days
+        return match_visit(predicted, reference.tag, reconstruction, days, constraints)
 
     def _match_tracks(
-        self,
-        tracks: Sequence[_ActiveTrack],
-        day: date,
-        last_day: date,
-        last_reconstruction: Reconstruction,
-    ) -> tuple[list[Landmark], bool]:
-        """Match tracks to today's landmarks, and extend each with its landmark or with an absence.
-
-        Stored numbers decide first, and geometry matches the rest.
+        self, statements: _Statements, membership: Mapping[Landmark, float]
+    ) -> tuple[dict[Landmark, _ActiveTrack], bool]:
+        """Extend each track that has a position with its landmark, or with an absence.
 
         Args:
-            tracks: The tracks that have a position.
-            day: Today.
-            last_day: The day of `last_reconstruction`.
-            last_reconstruction: The reconstruction in whose frame those positions are.
+            statements: The links that a person stated decide first, and geometry does the rest.
+            membership: The probability that each landmark is the cluster's, by this visit alone.
 
         Returns:
-            The matched landmarks, and whether today's reconstruction fits the tracks.
+            The track of each matched landmark, and whether today's views fit the tracks.
+        """
+        if not (tracks := [track for track in self.tracks if track.position]):
+            return {}, True
+        landmarks = self.reconstruction.landmarks
+        matching = self._match_visit(tracks, {})
+        self.same_cluster = matching.same_cluster if self.reconstruction.target else 0.0
+        # A statement about one row says nothing about the whole cluster.
+        same_cluster = 1.0 if self._is_called_same(statements) else matching.same_cluster
+        fits = same_cluster >= MIN_MATCH_CONFIDENCE
+
+        matches, matching = self._assign(tracks, matching, statements, fits)
+        for row, track in enumerate(tracks):
+            probabilities = matching.probabilities[row]
+            if row not in matches:
+                self._record_absence(track, matching.pose, probabilities.sum())
+                continue
+            landmark = landmarks[matches[row]]
+            track.membership = max(track.membership, membership[landmark])
+            confidence = same_cluster * min(float(probabilities[matches[row]]), 1.0)
+            confidence *= track.membership
+            is_stated = landmark in statements.entries and landmark in statements.links
+            self._record_landmark(track, landmark, 1.0 if is_stated else confidence)
+        return {landmarks[column]: tracks[row] for row, column in matches.items()}, fits
+
+    def _assign(
+        self,
+        tracks: list[_ActiveTrack],
+        matching: VisitMatching,
+        statements: _Statements,
+        fits: bool,
+    ) -> tuple[dict[int, int], VisitMatching]:
+        """Apply the stated links to a matching, and assign the rest by the Hungarian algorithm.
+
+        Returns:
+            The column of each matched row, and the matching given those links.
         """
         landmarks = self.reconstruction.landmarks
-        # In the matching, each track is a row and each landmark is a column.
-        matches, stated = self._assign_by_number(tracks)
-        predicted = [track.predict(day) for track in tracks]
-        days = (day - last_day).days
-        # A statement constrains the matching only if it adds something. So confirming a match that
-        # is already certain changes neither the other matches nor the falls.
-        candidates = self.reconstruction.candidates
-        constraints: dict[int, int | None] = {
-            column: None for column, landmark in enumerate(landmarks) if landmark not in candidates
-        }
-        matching = match_visit(
-            predicted, last_reconstruction.tag, self.reconstruction, days, constraints
-        )
-        for column, row in stated.items():
-            if row is None or not self._is_certain(matching, tracks[row], row, column):
+        is_likely = matching.probabilities > MIN_MATCH_PROBABILITY
+        is_swap = np.zeros_like(is_likely)
+        matches = {}
+        constraints: dict[int, int | None] = {}
+        for landmark, linked in statements.links.items():
+            column = landmarks.index(landmark)
+            row = tracks.index(linked) if linked in tracks else None
+            if row is not None:
+                matches[row] = column
+                is_swap |= np.outer(is_likely[:, column], is_likely[row])
+            # Stating a match that is already certain changes neither the others nor the falls.
+            if row is None or matching.probabilities[row, column] < MIN_MATCH_CONFIDENCE:
                 constraints[column] = row
-                matching = match_visit(
-                    predicted, last_reconstruction.tag, self.reconstruction, days, constraints
-                )
-        probabilities = matching.probabilities
-        fits = self.is_linked or matching.same_cluster >= MIN_MATCH_CONFIDENCE
-        for row, column in self._assign_by_geometry(tracks, probabilities, matches).items():
-            # If the views may show another cluster, a chance match must not decide what is listed.
-            if fits or landmarks[column] in self.reconstruction.target:
-                matches[row] = column
+                matching = self._match_visit(tracks, constraints)
 
+        scores = np.maximum(matching.probabilities - MIN_MATCH_PROBABILITY, SWAP_SCORE * is_swap)
+        scores[:, [landmark in statements.links for landmark in landmarks]] = 0
         for row, track in enumerate(tracks):
-            if row not in matches:
-                self._record_absence(track, day, matching.pose, probabilities[row].sum())
-                continue
-            column = matches[row]
-            landmark = landmarks[column]
-            is_stated = stated.get(column) == row
-            is_redundant = is_stated and column not in constraints
-            is_by_hand = self._is_by_hand(landmark) and not is_redundant
-            track.membership = self._estimate_membership(track, landmark, is_by_hand)
-            confidence = self._compute_match_probability(matching, row, column) * track.membership
-            if is_stated:
-                confidence = 1.0
-            self._record_landmark(track, day, landmark, confidence)
-        self.same_cluster = matching.same_cluster if self.reconstruction.target else 0.0
-        return [landmarks[column] for column in matches.values()], fits
-
-    def _compute_match_probability(self, matching: VisitMatching, row: int, column: int) -> float:
-        """Return the probability that both the cluster and one match in it are right."""
-        same_cluster = 1.0 if self.is_linked else matching.same_cluster
-        return same_cluster * min(float(matching.probabilities[row, column]), 1.0)
-
-    def _estimate_membership(
-        self, track: _ActiveTrack, landmark: Landmark, is_by_hand: bool
-    ) -> float:
-        """Return the probability that a track with today's landmark is of the tagged cluster."""
-        if is_by_hand or self.is_vouched_for:
-            return 1.0
-        return max(track.membership, self.reconstruction.membership.get(landmark, 0.0))
-
-    def _is_certain(
-        self, matching: VisitMatching, track: _ActiveTrack, row: int, column: int
-    ) -> bool:
-        """Return whether a match would give a rate without the operator's answer."""
-        membership = self._estimate_membership(
-            track, self.reconstruction.landmarks[column], is_by_hand=False
-        )
-        return (
-            self._compute_match_probability(matching, row, column) * membership
-            >= MIN_MATCH_CONFIDENCE
-        )
-
-    def _is_by_hand(self, landmark: Landmark) -> bool:
-        return landmark in self.numbers and self.numbers[landmark].is_by_hand
-
-    def _assign_by_number(
-        self, tracks: Sequence[_ActiveTrack]
-    ) -> tuple[dict[int, int], dict[int, int | None]]:
-        """Match `tracks` (the rows) to today's landmarks (the columns) by their stored numbers.
-
-        Returns:
-            The column of each matched row, and the row of each column that the operator confirmed,
-            oldest statement first. In the latter, None means that the landmark is a new fruitlet.
-        """
-        rows = {track.number: row for row, track in enumerate(tracks)}
-        is_every_track_numbered = None not in rows
-        matches: dict[int, int] = {}
-        confirmed: dict[int, int | None] = {}
-        for landmark, number in self.numbers.items():
-            column = self.reconstruction.landmarks.index(landmark)
-            if number.value in rows:
-                row = rows[number.value]
+            has_fallen = statements.absences.get(track) is Absence.STATED_FALL
+            if row in matches or has_fallen or track in statements.hidden:
+                scores[row] = 0
+        for row, column in np.transpose(linear_sum_assignment(scores, maximize=True)).tolist():
+            # If the views may show another cluster, a chance match must not decide what is listed.
+            if scores[row, column] and (fits or landmarks[column] in self.reconstruction.target):
                 matches[row] = column
-                # A match is the operator's if the operator has checked both of its ends.
-                is_link_stated = number.is_confirmed and number.scope is NumberScope.LINK
-                if is_link_stated and tracks[row].is_confirmed:
-                    confirmed[column] = row
-            elif number.is_by_hand and is_every_track_numbered:
-                # No track has this number or could still get it, so the landmark is a new fruitlet.
-                confirmed[column] = None
-        return matches, confirmed
+        return matches, matching
 
-    def _assign_by_geometry(
-        self, tracks: Sequence[_ActiveTrack], probabilities: F64, matches: Mapping[int, int]
-    ) -> dict[int, int]:
-        """Match the remaining tracks and landmarks by the Hungarian algorithm.
-
-        Args:
-            tracks: The N tracks.
-            probabilities: The (N, M) probability that each track is each of today's landmarks.
-            matches: The matches by stored number, from a track's index to a landmark's index.
-
-        Returns:
-            The additional matches, in the same form as `matches`.
-        """
-        track_numbers = {track.number for track in self.tracks}
-        has_number = [track.number is not None for track in tracks]
-        # A pair whose score is not positive is never matched.
-        scores = probabilities - MIN_MATCH_PROBABILITY
-        scores[list(matches)] = 0
-        for column, landmark in enumerate(self.reconstruction.landmarks):
-            number = self.numbers.get(landmark)
-            if number is not None and number.value in track_numbers:
-                scores[:, column] = 0
-            elif number is not None:
-                # No track has this landmark's number, so only a track without one can take it. Such
-                # tracks come from an earlier day that was imported late.
-                scores[has_number, column] = 0
-        rows, columns = linear_sum_assignment(scores.clip(min=0), maximize=True)
-        pairs = zip(rows, columns, strict=True)
-        return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
-
-    def _start_tracks(
-        self, new: Sequence[Landmark], day: date, sizes: Sequence[CaliperSize]
-    ) -> None:
+    def _place_new_landmarks(
+        self, new: Sequence[Landmark], statements: _Statements, membership: Mapping[Landmark, float]
+    ) -> dict[Landmark, _ActiveTrack]:
         """Assign each unmatched landmark to a track that has no position yet, or to a new track.
 
-        A track that no view has shown comes from calipers, or was added by the operator. It is
-        paired with a landmark by its size on today's whole caliper sheet, or else by size rank. A
-        landmark with a stored number always goes to the track with that number. A size that would
-        replace the camera's is never paired by size alone: the operator is asked instead.
+        A track that no view has shown comes from calipers, or was called hidden. It is paired with
+        a landmark by its size on today's whole caliper sheet, or else by size rank. A size that
+        would replace the camera's is never paired by size alone: the operator is asked instead.
         """
-        landmark_numbers = {number.value for number in self.numbers.values()}
-        # The tracks without a position, except any that have fallen or whose number a landmark has.
-        unplaced = {
-            track.number: track
-            for track in self.tracks
-            if not (track.position or track.fall_probability or track.number in landmark_numbers)
+        day = self.scan.day
+        taken = {*statements.links.values(), *statements.hidden, *statements.absences}
+        unplaced = [track for track in self.tracks if not (track.position or track in taken)]
+        sizes = {
+            track: entry
+            for track, entry in statements.other_entries.items()
+            if track in unplaced and entry.diameter_mm
         }
-        unplaced_sizes = [size for size in sizes if size.number in unplaced]
-        unnumbered = [landmark for landmark in new if landmark not in self.numbers]
-        by_size = _pair_with_sheet(
-            unnumbered, [size for size in unplaced_sizes if not size.overrides_camera]
-        )
-        known_numbers = {track.number for track in self.tracks}
-        unclaimed = [
-            landmark
-            for landmark in new
-            if landmark not in by_size and not self._is_by_hand(landmark)
-            if landmark not in self.numbers or self.numbers[landmark].value not in known_numbers
+        free = [
+            landmark for landmark in new if landmark not in statements.links | statements.entries
         ]
-        unpaired = [size for size in unplaced_sizes if size.number not in by_size.values()]
-        lookalikes = _pair_by_size(unclaimed, unpaired, SAME_SIZE_FRACTION)
-        if self.reconstruction.is_closed:  # The operator has confirmed both rows.
-            lookalikes = {}
-        for landmark, hand_number in lookalikes.items():
-            visits = unplaced[hand_number].visits
-            visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=landmark.refs[0])
-        sized_today = {size.number for size in sizes}
-        unsized = [track for number, track in unplaced.items() if number not in sized_today]
-        by_rank = _sort_largest_first(unsized, day)
+        added = [landmark for landmark, row in statements.rows.items() if row.is_added]
+        sheet = {track: entry for track, entry in sizes.items() if not entry.overrides_camera}
+        pairs = _pair_with_sheet(free, sheet)
+        free = [landmark for landmark in free if landmark not in pairs]
+        unpaired = {track: entry for track, entry in sizes.items() if track not in pairs.values()}
+        if self.scan.checked.confirmation is None:
+            for landmark, track in _pair_by_size(free, unpaired, SAME_SIZE_FRACTION, added).items():
+                track.visits[day] = replace(_NOT_SEEN, may_be=landmark.refs[0])
+                free.remove(landmark)
+        unsized = [track for track in unplaced if not (track in sizes or track.fall_probability)]
+        pairs.update(zip(free, _sort_largest_first(unsized, day), strict=False))
 
         for landmark in new:
-            if (number := self.numbers.get(landmark)) is not None:
-                track = self._find_or_start_track(number.value)
-            elif landmark in by_size:
-                track = unplaced[by_size[landmark]]
-            elif by_rank and landmark not in lookalikes:
-                track = by_rank.pop(0)
-            else:
-                track = _ActiveTrack()
-                self.tracks.append(track)
-            has_history = any(earlier < day for earlier in track.visits)
-            is_by_hand = self._is_by_hand(landmark)
-            track.membership = self._estimate_membership(track, landmark, is_by_hand)
+            label = statements.rows.get(landmark, CheckedRow()).number
+            if label in self.reserved_numbers:
+                label = None
+            track = (
+                statements.links.get(landmark) or pairs.get(landmark) or self._start_track(label)
+            )
+            pairs[landmark] = track
+            track.membership = max(track.membership, membership[landmark])
             # Geometry did not check this link to earlier visits, so only the operator is trusted.
-            is_guess = has_history and not is_by_hand
-            self._record_landmark(track, day, landmark, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
+            is_guess = bool(track.visits) and landmark not in statements.entries
+            self._record_landmark(track, landmark, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
+        return pairs
 
-    def _record_landmark(
-        self, track: _ActiveTrack, day: date, landmark: Landmark, confidence: float
-    ) -> None:
-        """Extend a track with the landmark that shows it on `day`, and update its position.
+    def _record_landmark(self, track: _ActiveTrack, landmark: Landmark, confidence: float) -> None:
+        """Extend a track with the landmark that shows it today, and update its position.
 
         `confidence` is the probability that the landmark is this track's fruitlet.
         """
@@ -757,14 +676,9 @@ class _Tracker:
         size_mm = sighting.diameter_mm
         if not size_mm and track.position is not None:  # Reuse the previous diameter.
             size_mm = track.position.diameter_mm
-        number = self.numbers.get(landmark)
-        if number is not None:
-            track.number = number.value
-        track.is_confirmed = number is not None and number.is_confirmed
-        track.visits[day] = TrackedVisit(
+        track.visits[self.scan.day] = TrackedVisit(
             replace(sighting, confidence=confidence, is_circled=landmark.is_circled),
             landmark.refs,
-            self._is_by_hand(landmark),
             camera_mm=sighting.diameter_mm,
         )
         track.position = PositionEstimate(
@@ -773,15 +687,12 @@ class _Tracker:
         track.fall_probability = 0.0
         track.embeddings = landmark.embeddings
 
-    def _record_absence(
-        self, track: _ActiveTrack, day: date, pose: Pose, match_probability: float
-    ) -> None:
+    def _record_absence(self, track: _ActiveTrack, pose: Pose, match_probability: float) -> None:
         """Move an unmatched track into today's frame, and judge whether its fruitlet has fallen.
 
         Args:
             track: A track with a position, which no landmark of today's reconstruction was matched
                 to.
-            day: Today.
             pose: The transform from the last reconstruction's frame to today's.
             match_probability: The probability that one of today's landmarks is the fruitlet after
                 all.
@@ -797,7 +708,7 @@ class _Tracker:
         miss_probability = estimate_occlusion_probability(track.position, self.reconstruction)
         fall_probability = update_fall_probability(track.fall_probability, miss_probability)
         track.fall_probability = fall_probability * max(1 - float(match_probability), 0.0)
-        track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))
+        track.visits[self.scan.day] = replace(_NOT_SEEN, fall_probability=track.fall_probability)
 
     def _get_numbering_order(self, landmark: Landmark) -> tuple[int, bool, float]:
         """Return the sort key that gives new landmarks their order of numbering.
@@ -814,6 +725,106 @@ class _Tracker:
         size_mm = first.fruitlet.diameter_mm or 0.0
         return views.index(first.view), is_outside_target, -size_mm
 
+    # Applying the other statements, and judging the list.
+
+    def _add_unseen_rows(self, statements: _Statements) -> None:
+        """List a stored list's hidden fruitlets, and those whose detections are gone."""
+        day = self.scan.day
+        for track in statements.hidden:
+            is_known = any(earlier < day for earlier in track.visits)
+            if not track.visits.get(day, _NOT_SEEN).is_present:
+                track.visits[day] = replace(_SEEN, answer=Answer.HIDDEN if is_known else None)
+        for row in self.scan.checked.rows:
+            if row.pixels and row not in statements.rows.values():
+                self.disagreements.add(Disagreement.LOST_FRUIT)
+                lost = self._get_track(row.number)
+                if lost is None or lost.visits.get(day, _NOT_SEEN).is_present:
+                    lost = self._start_track(row.number)
+                lost.visits[day] = _SEEN
+        for track in self.tracks:
+            track.visits.setdefault(day, _NOT_SEEN)
+
+    def _apply_entry(self, track: _ActiveTrack, entry: RowEntry) -> None:
+        """Give a track an entry's value, and its number unless an earlier entry forbids that."""
+        other = self._get_track(entry.number) or track
+        if not (track.is_pinned or other.is_pinned):
+            other.number = track.number
+            track.number = entry.number
+        track.is_pinned = True
+        track.visits[self.scan.day] = track.visits[self.scan.day].with_entry(entry)
+
+    def _apply_absences(self, statements: _Statements, fits: bool) -> None:
+        """Apply the stated falls. A confirmed list has no fall that it did not show."""
+        scan = self.scan
+        confirmation = scan.checked.confirmation
+        for track in self.tracks:
+            today = track.visits[scan.day]
+            absence = statements.absences.get(track)
+            if today.is_present:
+                track.fall_probability = 0.0
+            elif today.answer is Answer.FALLEN:
+                track.fall_probability = 1.0
+            elif scan.is_bare or absence is Absence.STATED_FALL:
+                track.fall_probability = 1.0
+                track.visits[scan.day] = replace(today, fall_probability=1.0, is_fall_stated=True)
+            elif confirmation is not None and absence is not Absence.INFERRED_FALL:
+                track.visits[scan.day] = replace(today, fall_probability=0.0)
+                is_new = absence is None and not track.had_fallen(scan.day)
+                if is_new and fits and confirmation.present:
+                    self.disagreements.add(Disagreement.NEW_ABSENCE)
+        present = sum(track.visits[scan.day].is_present for track in self.tracks)
+        if confirmation is not None and present != confirmation.present:
+            self.disagreements.add(Disagreement.CALIPERS)
+
+    @property
+    def _is_bare_lifted(self) -> bool:
+        """Whether a person has measured, counted or accepted fruit in the latest scan."""
+        has_size = any(entry.diameter_mm for entry in self.scan.entries)
+        return has_size or self.scan.has_counted_fruit or self.scan.checked.accepts_gain
+
+    def _find_ambiguity(self, fits: bool) -> Ambiguity | None:
+        """Return why the latest scan may be of the wrong cluster, if it may."""
+        scan = self.scan
+        is_confirmed = scan.checked.confirmation is not None
+        memberships = [track.membership for track in self.tracks if track.visits[scan.day].refs]
+        if scan.checked.is_other_cluster:
+            return Ambiguity.OTHER_CLUSTER
+        was_bare = self.is_bare or scan.is_called_bare
+        if was_bare and memberships and not (is_confirmed or self._is_bare_lifted):
+            return Ambiguity.AFTER_BARE
+        if not (fits or self.is_bare):  # No fruit can fit a bare cluster.
+            return Ambiguity.UNLIKE_LAST_VISIT
+        if is_confirmed:
+            return None
+        if scan.has_old_corrections:
+            return Ambiguity.OLD_CORRECTIONS
+        if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
+            return Ambiguity.WHICH_CLUSTER
+        if _has_mixed_views(scan, self.reconstruction):
+            return Ambiguity.MIXED_VIEWS
+        return None
+
+    def _check_gain(self) -> None:
+        """Report photographed fruit that a complete list had ruled out, because none can appear."""
+        scan = self.scan
+        is_accepted = self._is_bare_lifted if self.is_bare else scan.checked.accepts_gain
+        gain = 0
+        for track in self.tracks:
+            *earlier, today = track.visits.values()
+            if today.is_present and (is_accepted or today.entry_number or not today.refs):
+                track.is_ruled_out = False
+            elif today.is_present and (track.is_ruled_out or self.is_bare):
+                gain += 1
+            elif (
+                not today.is_present and earlier and earlier[-1].is_present and not earlier[-1].refs
+            ):
+                gain -= 1  # A fruitlet that was hidden may have moved too far to be recognized.
+            if scan.is_complete:
+                track.is_ruled_out = not today.is_present
+        self.has_complete_list |= scan.is_complete
+        if gain > 0:
+            self.disagreements.add(Disagreement.GAINED_FRUIT)
+
 
 def _sort_largest_first(tracks: Sequence[_ActiveTrack], today: date) -> list[_ActiveTrack]:
     """Sort tracks by their latest size, largest first. Those that never had a size come last."""
@@ -826,42 +837,48 @@ def _sort_largest_first(tracks: Sequence[_ActiveTrack], today: date) -> list[_Ac
 
 
 def _pair_with_sheet(
-    landmarks: Sequence[Landmark], sheet: Sequence[CaliperSize]
-) -> dict[Landmark, int]:
-    """Pair new landmarks with the numbers on a whole caliper sheet, which lists every fruitlet.
+    landmarks: Sequence[Landmark], sheet: Mapping[_ActiveTrack, RowEntry]
+) -> dict[Landmark, _ActiveTrack]:
+    """Pair new landmarks with the tracks on a whole caliper sheet, which lists every fruitlet.
 
     A landmark without a size is paired only if no other landmark and no other size is left.
     """
     sized = [landmark for landmark in landmarks if landmark.sighting.diameter_mm is not None]
     pairs = _pair_by_size(sized, sheet, math.inf)
     other_landmarks = [landmark for landmark in landmarks if landmark not in pairs]
-    other_numbers = [size.number for size in sheet if size.number not in pairs.values()]
-    if len(other_landmarks) == len(other_numbers) == 1:
-        pairs[other_landmarks[0]] = other_numbers[0]
+    other_tracks = [track for track in sheet if track not in pairs.values()]
+    if len(other_landmarks) == len(other_tracks) == 1:
+        pairs[other_landmarks[0]] = other_tracks[0]
     return pairs
 
 
 def _pair_by_size(
-    landmarks: Sequence[Landmark], sizes: Sequence[CaliperSize], max_difference: float
-) -> dict[Landmark, int]:
+    landmarks: Sequence[Landmark],
+    sizes: Mapping[_ActiveTrack, RowEntry],
+    max_difference: float,
+    added: Collection[Landmark] = (),
+) -> dict[Landmark, _ActiveTrack]:
     """Pair new landmarks one to one with fruitlets that were sized by hand, closest sizes first.
 
-    Returns:
-        The fruitlet's number for each landmark whose relative difference is at most
-        `max_difference`.
+    Args:
+        landmarks: The new landmarks.
+        sizes: The caliper entry of each of those fruitlets.
+        max_difference: The largest relative difference in a pair.
+        added: The landmarks that a person added, perhaps after the entry.
     """
     candidates = []
-    for landmark, size in product(landmarks, sizes):
-        if not size.others.isdisjoint(landmark.refs):
+    for landmark, (track, entry) in product(landmarks, sizes.items()):
+        was_in_view = any(ref.view in entry.known_views for ref in landmark.refs)
+        if was_in_view and landmark not in added:
             continue  # The operator saw this landmark, and measured another fruitlet.
         camera_mm = landmark.sighting.diameter_mm
         difference = max_difference  # A landmark without a size qualifies, but only just.
-        if camera_mm is not None:
-            difference = abs(camera_mm / size.diameter_mm - 1)
+        if camera_mm and entry.diameter_mm:
+            difference = abs(camera_mm / entry.diameter_mm - 1)
         if difference <= max_difference:
-            candidates.append((difference, landmark, size.number))
-    pairs: dict[Landmark, int] = {}
-    for _, landmark, number in sorted(candidates, key=lambda candidate: candidate[0]):
-        if landmark not in pairs and number not in pairs.values():
-            pairs[landmark] = number
+            candidates.append((difference, landmark, track))
+    pairs: dict[Landmark, _ActiveTrack] = {}
+    for _, landmark, track in sorted(candidates, key=lambda candidate: candidate[0]):
+        if landmark not in pairs and track not in pairs.values():
+            pairs[landmark] = track
     return pairs

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
 from operator import attrgetter
-from typing import Any, NamedTuple, Protocol, Self
+from typing import Protocol, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -24,12 +24,12 @@ from fieldcam.types import (
     DetectionRef,
     Flag,
     FruitletRecord,
-    NumberScope,
     Presence,
     Sighting,
     SizeSource,
 )
-from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
+from fieldcam.types.checked_lists import UNTOUCHED, CheckedList, Outline, PixelRef, Pixels
+from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
 from fieldcam.types.pass_results import FittedView
 from fieldcam.types.results import find_detection
 from fieldcam.types.warps import PixelWarp
@@ -140,12 +140,14 @@ class View:
     result: AnalysisResult
     struck_out: frozenset[int] = frozenset()
     """The detections that the operator removed from the list."""
-    cluster: int | None = None
-    """The target cluster (`Detection.cluster`), if the operator chose it before version 0.9.0."""
     is_kept: bool = False
     """Whether the operator kept it, so that it is used whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
+    correction: str | None = None
+    """The corrected calibration of `result`, as in `SavedCapture`."""
+    remeasured: Mapping[str, Detection] = field(default_factory=dict)
+    """By `Outline.key`, the outlines of other calibrations as this one measures them."""
     part: FittedView | None = None
     """For a phone's view, the result of its whole pass, of which `result` shows one frame."""
     circled: frozenset[int] = frozenset()
@@ -172,39 +174,91 @@ class View:
 
     @property
     def target(self) -> list[Detection]:
-        """The detections that this view alone would assign to the tagged cluster.
-
-        If the operator chose the cluster, they are its detections and any outlined by hand.
-        """
-        if self.cluster is None:
-            return [fruitlet for fruitlet in self.fruitlets if fruitlet.in_target]
-        return [f for f in self.fruitlets if f.cluster == self.cluster or Flag.MANUAL in f.flags]
+        """The detections that this view alone would assign to the tagged cluster."""
+        return [fruitlet for fruitlet in self.fruitlets if fruitlet.in_target]
 
     @property
     def unaided(self) -> "View":
         """The view as the analysis gave it."""
         return self.original or self
 
-    def correct(self, **changes: Any) -> Self:  # noqa: ANN401
-        """Return a copy with other corrections, which remembers the original."""
-        return replace(self, original=self.unaided, **changes)
+    def with_list(self, checked: CheckedList) -> "View":
+        """Return the view with the outlines and the removals of a list, and of no other."""
+        view = self.with_outlines(checked.outlines)
+        removed = set(find_refs([view], checked.removed))
+        if not removed:
+            return view
+        for row in checked.rows:
+            removed.difference_update(find_refs([view], row.pixels))
+        struck_out = frozenset(ref.detection for ref in removed)
+        return replace(view, struck_out=struck_out, original=self.unaided)
 
-    def add_outline(self, outline: Detection, is_span: bool, is_circle: bool) -> Self:
-        """Return the view with the operator's outline, in place of any of the same fruit.
+    def with_outlines(self, outlines: Iterable[Outline]) -> "View":
+        """Return the unaided view with its outlines, each in place of its fruit's detection."""
+        view = self.unaided
+        for outline in outlines:
+            if outline.capture != self.id:
+                continue
+            detection = self.find_measured(outline) or _move_without_size(outline, self.warp)
+            detection = replace(detection, id=outline.detection.id)
+            others = view.result.fruitlets
+            kept = [
+                other for other in others if not is_replaced(other, detection, outline.is_circle)
+            ]
+            result = replace(view.result, fruitlets=(*kept, detection))
+            circled = view.circled | {detection.id} if outline.is_circle else view.circled
+            view = replace(view, result=result, circled=circled, original=self.unaided)
+        return view
 
-        Args:
-            outline: The fruit, with an unused ID from `FIRST_OUTLINE_ID` up.
-            is_span: Whether its edges were marked, as in `is_replaced`.
-            is_circle: Whether its size replaces those of the other views.
-        """
-        kept = [
-            detection
-            for detection in self.result.fruitlets
-            if not is_replaced(detection, outline, is_span)
-        ]
-        circled = self.circled | {outline.id} if is_circle else self.circled
-        result = replace(self.result, fruitlets=(*kept, outline))
-        return self.correct(result=result, circled=circled)
+    def find_measured(self, outline: Outline) -> Detection | None:
+        """Return an outlined fruit as this view's calibration measures it, if it has done so."""
+        if outline.correction == self.correction:
+            return outline.detection
+        return self.remeasured.get(outline.key)
+
+
+def _move_without_size(outline: Outline, warp: PixelWarp) -> Detection:
+    """Return a fruit that was outlined under another calibration, moved to its current pixels.
+
+    Its size and depth came from that calibration, so they are removed. `outline.warp` is inverted
+    to get the original pixel, and `warp` leads from there to the current one.
+    """
+    old = outline.detection
+    x, y = warp.apply(outline.warp.invert(old.center_px))
+    dx, dy = round(x - old.center_px[0]), round(y - old.center_px[1])
+    x0, y0, x1, y1 = old.box_px
+    return replace(
+        old.strip_depth(),
+        in_target=True,
+        flags=(Flag.MANUAL, Flag.NO_DEPTH),
+        center_px=(x, y),
+        box_px=(x0 + dx, y0 + dy, x1 + dx, y1 + dy),
+        mask=replace(old.mask, x0=old.mask.x0 + dx, y0=old.mask.y0 + dy),
+        outline=None,
+    )
+
+
+def find_refs(views: Iterable[View], pixels: Iterable[PixelRef]) -> list[DetectionRef]:
+    """Return the detection at each stored pixel, except where none of some views has any."""
+    by_id = {view.id: view for view in views}
+    refs = []
+    for view_id, at_px in pixels:
+        view = by_id.get(view_id)
+        if view and (detection := find_detection(view.result.fruitlets, view.warp.apply(at_px))):
+            refs.append(DetectionRef(view_id, detection.id))
+    return refs
+
+
+def locate_refs(views: Iterable[View], refs: Iterable[DetectionRef]) -> Pixels:
+    """Return the pixels under which a statement names some detections of these views."""
+    by_id = {view.id: view for view in views}
+    pixels = []
+    for ref in refs:
+        view = by_id[ref.view]
+        detection = next(fruit for fruit in view.result.fruitlets if fruit.id == ref.detection)
+        x, y = view.warp.invert(detection.center_px)
+        pixels.append((view.id, (round(x), round(y))))
+    return tuple(pixels)
 
 
 def is_replaced(detection: Detection, outline: Detection, is_span: bool) -> bool:
@@ -217,88 +271,42 @@ def is_replaced(detection: Detection, outline: Detection, is_span: bool) -> bool
     return is_same_fruit or (is_span and detection.mask.covers(outline.center_px))
 
 
-class StoredNumber(NamedTuple):
-    """The number of the fruitlet that a detection shows."""
+@dataclass(frozen=True, slots=True, eq=False)
+class RowEntry:
+    """What a person entered under a number: a caliper size, an answer, or only that number.
 
-    value: int
-    is_confirmed: bool = False
-    """Whether the operator gave or checked it."""
-    scope: NumberScope = NumberScope.LINK
+    It ties the number to the row that was shown, and links that row's visits. It says nothing about
+    any other row.
+    """
 
-    @property
-    def is_by_hand(self) -> bool:
-        """Whether the operator confirmed this number directly, and not only as a later match."""
-        return self.is_confirmed and self.scope is not NumberScope.ANCHOR
-
-
-class AbsenceAnswer(NamedTuple):
-    """The operator's statement that a fruitlet without a size has fallen or is hidden."""
-
-    answer: Answer
     number: int
-    detection: DetectionRef | None = None
-    """A detection of the fruitlet on any visit. If it is tracked, it outranks the number."""
-    is_present: bool = False
-    """Whether the operator saw that it is still on the tree."""
-
-
-class LinkAnswer(NamedTuple):
-    """A person's answer to whether a confirmed list and the one before it are of one cluster."""
-
-    is_same: bool
-    earlier: frozenset[DetectionRef]
-    """The detections of the earlier list. The answer lapses if most of that list changes."""
-
-
-class Confirmation(NamedTuple):
-    """A person's statement that some fruit, and no other in the views, is the cluster's."""
-
-    members: Mapping[int, frozenset[DetectionRef]]
-    """The detections of each photographed fruitlet, by number. Reprocessing may leave none."""
-    is_complete: bool
-    """Whether the cluster has no other fruit, so that any missing fruitlet has fallen."""
-    link: LinkAnswer | None = None
-    is_disputed: bool = False
-    """Whether another crew has confirmed a different list."""
-
-
-class CaliperSize(NamedTuple):
-    """One fruitlet's caliper diameter, entered to replace or supplement the camera's."""
-
-    diameter_mm: float
-    number: int
-    detection: DetectionRef | None = None
-    """As in `AbsenceAnswer`."""
+    pixels: Pixels = ()
+    """The row's detections up to this visit, oldest first. Without any, the number names it."""
+    is_new: bool = False
+    """Whether it is none of the fruitlets of earlier visits."""
+    diameter_mm: float | None = None
+    answer: Answer | None = None
     overrides_camera: bool = True
-    """Whether it replaces the camera's size. Otherwise, it is used only if there is none."""
-    others: frozenset[DetectionRef] = frozenset()
-    """The detections that the operator had on the list, and knew to be other fruitlets."""
-    is_unmatched: bool = False
-    """Whether its fruit was in a discarded pass, and has not been recognized in the views."""
+    """Whether its size replaces the camera's. Otherwise, it is used only if there is none."""
+    known_views: frozenset[str] = frozenset()
+    """The IDs of the scan's views whose fruit the person had on the list."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ScanInput:
-    """One scan of a cluster as the tracker takes it: the views, and what the operator said."""
+    """One scan of a cluster as the tracker takes it: the views, and what a person stated."""
 
     day: date
     views: tuple[View, ...]
-    numbers: Mapping[DetectionRef, StoredNumber] = field(default_factory=dict)
-    """In the order in which they were stated."""
-    answers: tuple[AbsenceAnswer, ...] = ()
-    """Oldest first."""
-    added: frozenset[int] = frozenset()
-    """The numbers of the fruitlets that the operator listed, whether or not a view shows them."""
-    sizes: tuple[CaliperSize, ...] = ()
-    calipers: Mapping[int, Sighting] | None = None
-    """The caliper sheet by number, if the whole cluster was measured that way instead."""
-    included: frozenset[DetectionRef] = frozenset()
-    """The detections that the operator added to the list."""
-    confirmation: Confirmation | None = None
-    sought: frozenset[int] = frozenset()
-    """The numbers of the fruitlets that the operator has called hidden since the last view."""
-    is_identified: bool = False
-    """Whether the operator said, before version 0.9.0, that it is the cluster of all visits."""
+    checked: CheckedList = UNTOUCHED
+    entries: tuple[RowEntry, ...] = ()
+    """Oldest first, with one for each number."""
+    is_sheet: bool = False
+    """Whether the entries are a finished caliper sheet, which stands in for any views."""
+    disagreement: Disagreement | None = None
+    """One that only the journal knows of."""
+    has_old_corrections: bool = False
+    """As in `Ambiguity.OLD_CORRECTIONS`."""
     is_ready: bool = True
     """False while it awaits the rest of a pass's results, or a person's answer to a warning."""
     is_called_bare: bool = False
@@ -310,28 +318,31 @@ class ScanInput:
     contradicting_views: int = 0
     """The number of later views that were left out, because they show other fruit."""
 
+    def with_list(self, checked: CheckedList) -> Self:
+        """Return the scan with another list, whose outlines and removals its views show."""
+        views = tuple(view.with_list(checked) for view in self.views)
+        return replace(self, views=views, checked=checked)
+
     @property
-    def is_corrected(self) -> bool:
-        """Whether the operator has added a fruitlet to the list, removed one or outlined one."""
-        for view in self.views:
-            ids = (fruitlet.id for fruitlet in view.result.fruitlets)
-            if view.struck_out or max(ids, default=0) >= FIRST_OUTLINE_ID:
-                return True
-        has_hidden = any(answered.is_present for answered in self.answers)
-        sized = {size.number for size in self.sizes}
-        return bool(self.included or self.added - sized) or has_hidden
+    def is_touched(self) -> bool:
+        """Whether a person has stored its list."""
+        return bool(self.checked.views)
+
+    @property
+    def is_bare(self) -> bool:
+        """Whether a person said that the cluster has no fruit, and has accepted none since."""
+        return self.checked.is_bare or (self.is_called_bare and not self.checked.accepts_gain)
 
     @property
     def is_complete(self) -> bool:
         """Whether a person said that the cluster has no fruit beyond that on the list."""
-        is_confirmed = self.confirmation is not None and self.confirmation.is_complete
-        return self.is_called_bare or is_confirmed
+        confirmation = self.checked.confirmation
+        return self.is_bare or (confirmation is not None and confirmation.is_complete)
 
     @property
     def source(self) -> SizeSource:
         """The instrument that measured the cluster."""
-        is_by_hand = not self.views and bool(self.sizes or self.answers)
-        if self.calipers is not None or is_by_hand:
+        if self.is_sheet or (self.entries and not self.views):
             return SizeSource.CALIPERS
         sources = {view.result.source for view in self.views}
         return SizeSource.PHONE if sources == {SizeSource.PHONE} else SizeSource.CAMERA
@@ -344,8 +355,9 @@ class TrackedVisit:
     sighting: Sighting
     refs: tuple[DetectionRef, ...] = ()
     """The fruitlet in each of the visit's views that shows it."""
-    by_hand: bool = False
-    """Whether the operator said on this visit which fruitlet it is."""
+    entry_number: int | None = None
+    is_fall_stated: bool = False
+    """Both as in `ListedFruitlet`."""
     fall_probability: float = 0.0
     """The probability that it has fallen, judging by the views alone."""
     answer: Answer | None = None
@@ -357,6 +369,19 @@ class TrackedVisit:
     def is_present(self) -> bool:
         """Whether the fruitlet was seen on the tree."""
         return self.sighting.is_present
+
+    def with_entry(self, entry: RowEntry) -> Self:
+        """Return the visit with a person's size or answer. No answer overrules a photo."""
+        visit = replace(self, entry_number=entry.number, answer=entry.answer)
+        if entry.diameter_mm and (entry.overrides_camera or self.camera_mm is None):
+            confidence = self.sighting.confidence
+            size = Sighting(
+                Presence.SIZED, entry.diameter_mm, confidence, None, SizeSource.CALIPERS
+            )
+            return replace(visit, sighting=size, fall_probability=0.0)
+        if entry.answer is Answer.FALLEN and not self.refs:
+            return replace(visit, sighting=Sighting(Presence.NOT_SEEN))
+        return visit
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,6 @@ from fieldcam.types.blocks import (
     ClusterTime,
     DataKind,
     EntryId,
-    NumberScope,
     PlannedRoute,
     PlannedStop,
     RoutePosition,

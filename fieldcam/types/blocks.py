@@ -26,17 +26,6 @@ class Answer(StrEnum):
     HIDDEN = "hidden"
 
 
-class NumberScope(StrEnum):
-    """What the operator has stated by confirming a number in a photo, from widest to narrowest."""
-
-    LINK = "link"
-    """That it is the fruitlet that had this number on the visit before."""
-    VISIT = "visit"
-    """Only that it is this fruitlet of the cluster, as by measuring it."""
-    ANCHOR = "anchor"
-    """Only that a later visit's fruitlet is this one."""
-
-
 class Setting(StrEnum):
     """A numeric setting for a block or one of its trees."""
 

@@ -1,6 +1,8 @@
 """A cluster's fruitlet list on one visit, and the next step of its scan."""
 
+from collections.abc import Hashable
 from dataclasses import dataclass, replace
+from datetime import date
 from enum import StrEnum
 
 from fieldcam.types.blocks import Answer, EntryId
@@ -73,8 +75,33 @@ class Ambiguity(StrEnum):
     """The fruitlets do not fit those of the visit before. There are no rates meanwhile."""
     MIXED_VIEWS = "mixed_views"
     """A view shows the tag beside other fruitlets, and was left out."""
-    UNLIKE_LATER_VISIT = "unlike_later_visit"
-    """A person has confirmed a later list, and said that it is of another cluster."""
+    AFTER_BARE = "after_bare"
+    """It shows fruit, although a person had said that the cluster is bare."""
+    OTHER_CLUSTER = "other_cluster"
+    """A person has said that its list is not of the tag's cluster."""
+    OLD_CORRECTIONS = "old_corrections"
+    """A person corrected its pictures before version 0.10.0, and those corrections are not used."""
+
+
+class Disagreement(StrEnum):
+    """What contradicts a person's statement. The list still counts, but needs a check."""
+
+    CONFLICT = "conflict"
+    """Two people stored different lists without knowing of each other."""
+    REPLACED = "replaced"
+    """A new pass or import has taken the place of a list that a person had touched."""
+    NEW_FRUIT = "new_fruit"
+    """A further view or a new analysis shows fruit that the stored list lacks."""
+    LOST_FRUIT = "lost_fruit"
+    """No view shows one of the stored list's fruitlets any longer."""
+    OTHER_VIEWS = "other_views"
+    """Later views of the tag show other fruit."""
+    NEW_ABSENCE = "new_absence"
+    """A fruitlet of an earlier visit is missing, which the confirmed list did not show."""
+    GAINED_FRUIT = "gained_fruit"
+    """It has fruit that an earlier list, which was confirmed at the tree, ruled out."""
+    CALIPERS = "calipers"
+    """A caliper entry cannot be tied to its fruit, or has changed a confirmed list's count."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -116,8 +143,13 @@ class ListedFruitlet:
     """Its center in the camera frame of the last usable view, where its live ring starts."""
     confidence: float = 1.0
     """The probability that it is the fruitlet that had this number before."""
-    is_confirmed: bool = False
-    """Whether the operator gave or checked its number in today's views."""
+    entry_number: int | None = None
+    """The number under which a person measured or matched it today, if anyone did.
+
+    It differs from `number` only if an earlier visit's entry has that number for another fruit.
+    """
+    is_fall_stated: bool = False
+    """Whether a person who confirmed the list said that it fell."""
     found_as: int | None = None
     """The number of a fruitlet that was new when this one was lost, and is taken to be this one.
 
@@ -191,13 +223,18 @@ class FruitletList:
     best_view: EntryId | None = None
     """The usable view that shows most of the cluster, or None if there is none."""
     is_changed: bool = False
-    """Whether a person has added or removed a fruitlet, or two crews' lists differ."""
+    """Whether a person has edited it, so that it is stored."""
     is_confirmed: bool = False
-    """Whether a person has confirmed its members, which locks them."""
+    """Whether a person has confirmed its members and nothing disagrees, which locks them."""
     is_complete: bool = False
     """Whether a person has said that the cluster has no other fruit."""
     place_mm: tuple[float, float, float] | None = None
     """The cluster's center in the last usable view's camera frame, if `cluster_mm` is known."""
+    disagreements: tuple[Disagreement, ...] = ()
+    compared_with: date | None = None
+    """The last earlier day whose list counts and has photographed fruit."""
+    next_number: int = 1
+    """A number that none of the cluster's fruitlets has had on any visit."""
 
     def build_expectation(self, tag_id: int | None, is_followed: bool) -> Expectation:
         """Return what its views know about the next, which may follow them within a pass."""
@@ -209,6 +246,14 @@ class FruitletList:
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""
         return replace(self, next_step=self.final_step, turn_deg=0)
+
+    @property
+    def fingerprint(self) -> Hashable:
+        """A value that changes with anything that a statement about the list depends on."""
+        rows = tuple(
+            (row.number, row.presence, row.refs, row.earlier_refs) for row in self.fruitlets
+        )
+        return rows, self.is_confirmed, self.ambiguity, self.disagreements
 
     @property
     def unsettled(self) -> tuple[ListedFruitlet, ...]:
@@ -235,6 +280,8 @@ class FruitletList:
         """Whether a camera's list is doubted, incomplete or changed, and is not confirmed."""
         if self.is_interrupted or not self.used:
             return False
+        if self.disagreements:
+            return True
         if self.is_confirmed:
             return self.is_link_in_doubt
         if self.outcome is ScanOutcome.BARE:
@@ -245,8 +292,8 @@ class FruitletList:
 
     @property
     def is_link_in_doubt(self) -> bool:
-        """Whether it is confirmed, and a person must say if the last visit shows its cluster."""
-        return self.is_confirmed and self.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+        """Whether it does not fit the last visit, so that a person must compare the two."""
+        return self.ambiguity in (Ambiguity.UNLIKE_LAST_VISIT, Ambiguity.AFTER_BARE)
 
     @property
     def is_empty(self) -> bool:

@@ -4,6 +4,7 @@ The results are synthetic and the images tiny, because neither is read to open a
 the real command in a terminal, so the first screen includes starting Python.
 """
 
+import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -14,15 +15,15 @@ from time import perf_counter
 
 from msgspec.structs import replace as replace_event
 from support.factories.clusters import later, made_scan, ring
-from support.factories.results import encoded
+from support.factories.results import encoded, to_pixel
 from support.terminals import ESCAPE, Terminal
 from support.walks.stored import raw_pair, small_store
 
 from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
-from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.storage.journal import events, legacy
+from fieldcam.storage.store.folder import MARKER_NAME, READABLE_FORMATS
 from fieldcam.storage.store.store import Store, now
 from fieldcam.types import Action, EntryId
 from fieldcam.workflows.walk.setup import to_visit_date
@@ -36,7 +37,7 @@ STEPS = 15
 NEXT_KEY, NEXT_KEY_CODE = "f5", "\x1b[15~"
 """A key that neither version uses, and what a terminal sends for it."""
 
-View = tuple[events.Captured, events.Analyzed, list[tuple[events.Pixel, int]]]
+View = tuple[events.Captured, events.Analyzed, list[tuple[tuple[int, int], int]]]
 
 
 def make_views(store: Store) -> dict[int, list[View]]:
@@ -61,7 +62,7 @@ def add_scan(store: Store, visit: EntryId, tag_id: int, views: list[View]) -> No
         key = store.append(replace_event(taken, visit=visit, tag_expected=tag_id))
         store.append(replace_event(analyzed, capture=key, tag_read=tag_id))
         decisions.append(legacy.Decided(key, Action.ACCEPT))
-        numbers += (events.Numbered(key, at_px, tag_id, number) for at_px, number in places)
+        numbers += (legacy.Numbered(key, at_px, tag_id, number) for at_px, number in places)
     store.append(*decisions, *numbers)
 
 
@@ -122,6 +123,9 @@ def compare_with(base: Checkout, run_count: int) -> list[Outcome]:
         builds = []
         for checkout, data in seasons.items():
             make_season(data)
+            marker = json.loads((data / MARKER_NAME).read_bytes())
+            # Its events are old ones, so the base can read them too.
+            (data / MARKER_NAME).write_text(json.dumps(marker | {"schema": min(READABLE_FORMATS)}))
             builds.append(pool.submit(checkout.run_workload, "build_tables", data))
         for build in builds:
             build.result()

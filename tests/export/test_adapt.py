@@ -18,10 +18,11 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SHARP_MM
 from export.train import adapt
 from export.train.segmentation_trainer import Schedule
-from fieldcam.season.commands.scan_progress import to_pixel
+from fieldcam.season.commands.checks import open_list
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.storage.formats.images import write_png
-from fieldcam.storage.journal.events import Kept, Struck
+from fieldcam.storage.journal.events import Kept, ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
@@ -142,10 +143,13 @@ def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
     before = load()
     with open_store(data) as store:
         season = store.choose_season(None)
-        for capture in list_accepted_captures(season):
-            for each in load_reviewed_capture(season, capture).result.fruitlets:
-                if not each.in_target:
-                    store.append(Struck(capture.id, to_pixel(each.center_px), 99))
+        for tag_id in season.clusters:
+            for day, listed in season.load_lists(tag_id).by_day.items():
+                visit = OpenVisit(store, season.visits[day].ids[0])
+                checked = open_list(visit, tag_id, day).reopen().scan.checked
+                assert listed.used and checked.unlisted is not None
+                removed = msgspec.structs.replace(checked, removed=checked.unlisted)
+                store.append(ListStored(visit.id, tag_id, removed, "removed"))
     after = load()
     assert after != before and all(new >= old for old, new in zip(before, after, strict=True))
 

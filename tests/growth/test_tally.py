@@ -98,8 +98,11 @@ PHOTOGRAPHED = ListedFruitlet(1, Presence.SIZED, 12.0, refs=(DetectionRef("view"
 
 @pytest.mark.parametrize("is_confirmed", [False, True])
 def test_confirming_the_matches_changes_nothing(is_confirmed: bool) -> None:
-    first = [replace(PHOTOGRAPHED, diameter_mm=8.0, is_confirmed=is_confirmed)]
-    second = [replace(PHOTOGRAPHED, is_confirmed=is_confirmed), replace(PHOTOGRAPHED, number=2)]
+    first = [replace(PHOTOGRAPHED, diameter_mm=8.0, entry_number=1 if is_confirmed else None)]
+    second = [
+        replace(PHOTOGRAPHED, entry_number=1 if is_confirmed else None),
+        replace(PHOTOGRAPHED, number=2),
+    ]
     clusters = dict.fromkeys(range(CLUSTERS), list_cluster(first, second))
     assert compute_forecast(build_block_record("Gala", clusters), plan=PLAN).fruit_per_tree == 80
 

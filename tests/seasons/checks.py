@@ -8,8 +8,8 @@ Each message starts with the number of its invariant:
 4. Repaired lists hold the true fruitlets, the crop load is that of the lists, and advice is right.
 5. The screen's state, the SQL tables and the forecast agree, and so do the crews.
 6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
-   Walking on from an unknown scan stores none of its numbers.
-7. A confirmation changes no member and no count, and a stray touch can be taken back.
+7. A confirmation changes no member and no count, and adds no fall that its button did not name.
+   An answer about two visits drops only one of them, and a stray touch can be taken back.
 
 If the views alone cannot prevent a breach of the first three, it is counted as a `TrackerError`.
 """

@@ -1,6 +1,7 @@
 """The crews of a simulated season. They make mistakes, but all of their answers are true."""
 
 import math
+import re
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -32,11 +33,11 @@ from fieldcam.season.commands import (
     undo,
 )
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
-from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Answer, SizeSource
+from fieldcam.types import Answer
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
@@ -47,7 +48,7 @@ from seasons.equipment import BLURRED, DRIFTED, SD_MM, OrchardPhone, OrchardWalk
 from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
 MAX_REPAIRS = 20
-MAX_CONFIRMATIONS = 4
+MAX_CONFIRMATIONS = 6
 FULL_DISK = StorageFullError("Only 3 MB are free.")
 FAILURES = messages.TaskFailed | messages.WalkCrashed | messages.StorageFailed
 
@@ -276,6 +277,8 @@ class Crew:
     def _check_list(self, check: Checker, tag_id: int) -> None:
         orchard = self.orchard
         if not orchard.list_fruit(tag_id, self.day):
+            if check.listed.is_confirmed and check.listed.present:
+                check.press(Control.REOPEN)
             if check.view.find_action(Control.BARE):
                 check.press(Control.BARE)
             if check.view.find_action(Control.CONFIRM):
@@ -292,37 +295,43 @@ class Crew:
         raise AssertionError(f"4: the list of tag {tag_id} cannot be confirmed")
 
     def _confirm(self, check: Checker, tag_id: int) -> None:
-        """Confirm a list, and say whether the last one is of its cluster if the app asks."""
+        """Confirm a list, or answer the question that takes the place of that button."""
+        if check.listed.is_link_in_doubt:
+            self._answer_link(check, tag_id)
+            return
+        (label,) = check.labels
+        fallen = {row.number for row in check.listed.fruitlets if row.presence == "fallen"}
+        named = set(map(int, re.findall(r"\d+", label.partition(";")[2])))
         before = {row.refs for row in check.listed.fruitlets if row.refs}
         count = self.load_season().get_scan(tag_id, self.day).count
         unaided = check.listed.unaided if check.listed.is_changed else None
-        if not check.listed.is_confirmed:
-            check.press(Control.CONFIRM)
+        check.press(Control.CONFIRM)
+        falls = {row.number for row in check.listed.missing if row.presence == "fallen"}
+        assert falls <= fallen | named, f"7: {label!r} made {falls} of tag {tag_id} fall"
         after = {row.refs for row in check.listed.fruitlets if row.refs}
         assert after == before, f"7: confirming changed the members of tag {tag_id}"
         assert self.load_season().get_scan(tag_id, self.day).count == count, "7: it was a count"
         assert unaided in (None, check.listed.unaided), "7: confirming changed the camera's count"
-        if (earlier := check.view.earlier) is None:
-            return
+
+    def _answer_link(self, check: Checker, tag_id: int) -> None:
+        """Compare a list of the cluster's own fruit with the earlier picture."""
+        earlier = check.view.earlier
+        assert earlier is not None, f"7: tag {tag_id} has a question without a picture"
         day = earlier.shown.capture.day
         rows = [row for row in self.load_season().load_list(tag_id, day).fruitlets if row.refs]
         own = self.orchard.clusters[tag_id]
         own_count = sum(self._identify(tag_id, day, row.number) in own for row in rows)
         if 2 * own_count > len(rows):
-            check.press(Control.CONFIRM)
+            check.press(Control.SAME)
             return
-        check.press(Control.DENY)
-        # The answer is about the photos, so a rate may still start at a sheet of caliper sizes.
-        lists = self.load_season().load_lists(tag_id).by_day.values()
-        sheets = [listed for listed in lists if listed.source is SizeSource.CALIPERS]
-        calipers_mm = {row.diameter_mm for sheet in sheets for row in sheet.fruitlets}
-        for row in check.listed.fruitlets:
-            if row.refs and row.rate_mm_per_day is not None:
-                assert row.last_mm in calipers_mm, f"1: tag {tag_id} has rates from another cluster"
-        assert self.load_season().load_list(tag_id, day).needs_check, "2: the earlier list stands"
-        self.orchard.denied.update(
-            (tag_id, on) for on in self.load_season().visits if on < self.day
+        known = set(self.load_season().load_lists(tag_id).by_day)
+        check.press(Control.EARLIER)
+        lists = self.load_season().load_lists(tag_id)
+        assert lists.all_by_day[day].needs_check, "2: the earlier list stands"
+        assert known - lists.by_day.keys() == {day}, (
+            f"7: one answer dropped other visits of {tag_id}"
         )
+        self.orchard.denied.add((tag_id, day))
 
     def _touch_by_accident(self, check: Checker, tag_id: int) -> None:
         """Tap a gray ring or the foliage, and take back whatever that did."""
@@ -394,6 +403,11 @@ class Crew:
             fruit = identify_refs(self.orchard, season, tag_id, refs)
             if fruit in unlisted and fruit not in shown.values():
                 return partial(check.tap_detection, refs[0])
+        if listed.is_link_in_doubt:  # Its matches and its missing rows depend on the answer.
+            strays = [
+                row for row in listed.fruitlets if row.refs and shown[row.number] not in unlisted
+            ]
+            return partial(check.remove, strays[0].number) if strays else None
         for row in listed.fruitlets:
             if row.may_be is not None and shown[row.may_be] == shown[row.number]:
                 other = listed.find(row.may_be)
@@ -408,7 +422,7 @@ class Crew:
             fruit = shown[row.number] or earlier[row.number]
             number = next((key for key in earlier if earlier[key] == fruit), 0)
             is_mismatched = earlier[row.number] != fruit and (number or earlier[row.number])
-            is_uncertain = row.is_uncertain and not (row.is_confirmed or listed.ambiguity)
+            is_uncertain = row.is_uncertain and not (row.entry_number or listed.ambiguity)
             if row.refs and fruit not in self.orchard.clusters[tag_id]:
                 return partial(check.remove, row.number)
             if row.refs and is_mismatched:
@@ -421,7 +435,7 @@ class Crew:
         if not unlisted:
             return None
         return partial(
-            self._report_hidden, check, unlisted[0], Pick.of_new(season, tag_id, self.day, listed)
+            self._report_hidden, check, unlisted[0], Pick(tag_id, self.day, listed.next_number)
         )
 
     def _match(self, pick: Pick, number: int) -> None:
@@ -616,16 +630,11 @@ class WalkingCrew(Crew):
 
     def _walk_on(self, tag_id: int) -> None:
         self.walk.deliver_results()
-        is_unknown = self._load_list(tag_id).outcome is ScanOutcome.UNKNOWN
-        numbers = self.load_season().get_cluster(tag_id).numbers
         with self.changing_nothing(tag_id, "walks on"):
             self.command(navigation.step, 1)
             if self.orchard.happens(Behavior.RESTART, 0.3):
                 self.quit()
                 forget_caches()
-        if is_unknown:
-            stored = self.load_season().get_cluster(tag_id).numbers
-            assert stored == numbers, f"6: the unknown scan of tag {tag_id} has stored numbers"
 
     def _take_blurred_photo(self, tag_id: int) -> None:
         self._walk_on(tag_id)

@@ -13,10 +13,11 @@ from fieldcam.season.commands import (
     navigation,
     scan_progress,
 )
-from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Flag, Presence, ScanState
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from support.factories.results import made_fruitlet
 from support.outcomes import read_counted
@@ -118,7 +119,7 @@ def point(case: Case) -> Checked:
         )
         return is_listed or len(case.listed.fruitlets) > len(case.old_list.fruitlets)
 
-    return do(checks.add_outline, checks.Outline(photo, found, None)), check
+    return do(checks.add_outline, Outline(photo, found, None)), check
 
 
 def finish(case: Case) -> Checked:
@@ -183,7 +184,7 @@ def match(case: Case) -> Checked:
 
 
 def add_by_hand(case: Case) -> Checked:
-    new = Pick.of_new(case.before.season, case.tag_id, case.before.day, case.old_list)
+    new = Pick(case.tag_id, case.before.day, case.old_list.next_number)
 
     def check(message: str) -> bool:
         added = case.listed.find(new.number)

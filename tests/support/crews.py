@@ -82,6 +82,5 @@ def describe(season: Season) -> object:
             for v in season.visits.values()
             for s in v.scans
         ],
-        [each.numbers for each in season.clusters.values()],
         [(each.subject, [claim.entry.id for claim in each.claims]) for each in season.conflicts],
     )

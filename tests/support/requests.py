@@ -6,11 +6,18 @@ from datetime import date
 from typing import Any
 
 from fieldcam.season.commands import CommandOutcome
-from fieldcam.season.commands.checks import ShownList, add_hidden, confirm_list
-from fieldcam.season.commands.fruitlets import Pick, add_by_hand, record_statement
+from fieldcam.season.commands.checks import (
+    Pick,
+    ShownList,
+    add_hidden,
+    confirm_list,
+    open_list,
+    store_list,
+)
+from fieldcam.season.commands.fruitlets import add_by_hand, plan_entry
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Missing
-from fieldcam.types import Answer
+from fieldcam.types import Answer, DetectionRef
 from fieldcam.workflows.walk.interface import Walk
 
 Command = Callable[..., str | CommandOutcome]
@@ -81,17 +88,27 @@ def one_more(diameter_mm: float | None = None) -> Request:
 
     def add(visit: OpenVisit) -> str:
         now, tag_id = visit.now, visit.require_tag()
-        new = Pick.of_new(now.season, tag_id, now.day, now.load_list(tag_id))
+        new = Pick(tag_id, now.day, now.load_list(tag_id).next_number)
         assert diameter_mm is not None
         return add_by_hand(visit, new, diameter_mm)
 
     return on_list(add_hidden) if diameter_mm is None else do(add)
 
 
-def answer_as_0_8(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
-    """Store an answer about one fruitlet as version 0.8.0 did, because journals still hold them."""
-    record_statement(visit, pick, Missing, answer=answer, is_present=answer is Answer.HIDDEN)
+def answer_on_sheet(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
+    """Store an answer about one fruitlet as the caliper screen does, without moving on."""
+    missing = Missing(visit.get_id_on(pick.day), pick.tag_id, number=pick.number, answer=answer)
+    visit.store.append(*plan_entry(visit, missing, pick.day))
     return "Answered."
+
+
+def choose_other_cluster(visit: OpenVisit, shown: ShownList) -> str:
+    """Add a fruit that a scan's only photo does not list, however far away it is."""
+    editable = open_list(visit, shown.tag_id, shown.day)
+    (view,) = editable.scan.views
+    other = next(fruitlet for fruitlet in view.fruitlets if not fruitlet.in_target)
+    edited = editable.include([DetectionRef(view.id, other.id)])
+    return store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
 
 
 def keep_hidden(visit: OpenVisit, pick: Pick) -> CommandOutcome:

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fieldcam.season.commands.scan_progress import store_shown_numbers
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from support.factories.clusters import Sphere, made_scan
 from support.factories.results import encoded
@@ -15,18 +14,12 @@ TAG_ID = 11
 def add_views(
     walk: StoredWalk, day: int, spheres: Sequence[Sphere], *orbits_deg: float
 ) -> OpenVisit:
-    """Store the views of `made_scan`, and return the visit, whose numbers are not stored yet."""
+    """Store the views of `made_scan`, and return the visit."""
     visit = OpenVisit(walk.store, walk.visit(day))
     for view in made_scan(day, spheres, *orbits_deg).views:
         assert view.result.tag is not None
         result = replace(view.result, tag=replace(view.result.tag, id=TAG_ID))
         walk.store.save_result(walk.take(visit.id, TAG_ID).key, encoded(result), 400.0)
-    return visit
-
-
-def finish(visit: OpenVisit) -> OpenVisit:
-    """Store the scan's numbers, as walking on does."""
-    visit.store.transact(store_shown_numbers, visit, TAG_ID, visit.now.day)
     return visit
 
 

@@ -11,16 +11,13 @@ from export.simulator.capture import FIRST_DAY, get_calibration
 from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
 from fieldcam.growth.rates import NOISE
 from fieldcam.season.commands.blocks import import_route
-from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.journal.events import (
     BlockCreated,
     Calipered,
     Kept,
     Missing,
-    Numbered,
     PhotoNoted,
-    Pixel,
     SettingChanged,
     Sprayed,
     TagCorrected,
@@ -39,9 +36,11 @@ from fieldcam.types import (
     Setting,
     SizeSource,
 )
+from fieldcam.types.checked_lists import Pixel
 from fieldcam.types.serialization import parse_result
 from fieldcam.ui.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.vision.calibration.rig import format_rectified_calibration
+from support.factories.results import to_pixel
 from support.sketched_captures import (
     ClusterSketch,
     SketchedVisit,
@@ -256,9 +255,9 @@ class _SeasonWriter:
             for each, at_px, size_mm in zip(
                 sketch.fruit, pixels, self._measure(taken), strict=False
             ):
+                shown = self._first_seen[taken.cluster, each.id], (capture, at_px)
                 store.append(
-                    Calipered(visit, tag_id, number=each.id + 1, diameter_mm=size_mm),
-                    Numbered(capture, at_px, tag_id, each.id + 1, is_confirmed=True),
+                    Calipered(visit, tag_id, number=each.id + 1, pixels=shown, diameter_mm=size_mm)
                 )
 
     def _iter_falls(self, visit: EntryId, taken: _SeasonCapture) -> Iterator[Missing]:

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.season.commands.scan_progress import store_shown_numbers
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.formats.output import Json
 from fieldcam.workflows.evaluation.calipers import read_caliper_table
@@ -56,8 +55,6 @@ class Trial:
                 assert result.tag is not None
                 result = replace(result, tag=replace(result.tag, id=tag))
                 visit.store.save_result(self.walk.take(visit.id, tag).key, encoded(result), 400.0)
-                if found:
-                    visit.store.transact(store_shown_numbers, visit, tag, visit.now.day)
 
     def list_rows(
         self, *days: int, tags: Iterable[int] = TAGS

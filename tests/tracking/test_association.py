@@ -7,8 +7,10 @@ import pytest
 from support.factories.clusters import (
     Pose,
     Sphere,
+    edit_last,
     later,
     list_track_ids,
+    locate_sphere,
     made_scan,
     made_view,
     made_visit,
@@ -23,8 +25,8 @@ from fieldcam.tracking.alignment import MotionPrior, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
 from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import Association, View, build_block_record
-from fieldcam.types import Presence
+from fieldcam.tracking.tracks import Association, RowEntry, View, build_block_record
+from fieldcam.types import DetectionRef, Presence
 
 SMALL = (0.15, -0.1, 0.1)
 LARGE = (0.4, -0.35, 0.3)
@@ -73,14 +75,15 @@ def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> 
     view = View("b", replace(result, fruitlets=(*result.fruitlets, *others)))
     found = list_track_ids(track(made_scan(0, aside, 0), made_visit(2, view)))
     assert sorted(found) == [(k, k) for k in range(6)]
-    corrected = track(made_scan(0, aside, 0), made_visit(2, replace(view, cluster=1)))
-    assert sorted(list_track_ids(corrected)) == [(k,) for k in (*range(6), 10, 11, 12)]
+    editable = edit_last(made_scan(0, aside, 0), made_visit(2, view))
+    rows = editable.include([DetectionRef("b", 10)]).listed.fruitlets
+    assert {row.refs[0].detection for row in rows if row.refs} == {10, 11, 12}
 
     def count(view: View, numbers: dict[int, int]) -> int:
         scan = with_numbers(made_visit(0, view), numbers)
         return list_fruitlets(track_fruitlets([scan]), scan.day).present
 
-    assert count(view, {}) == count(replace(view, cluster=1), {0: 1}) == 3
+    assert count(view, {}) == 3
     assert count(view, {0: 1}) == 6
 
 
@@ -162,21 +165,24 @@ def test_size_order_pairs_the_largest_with_the_largest() -> None:
 
 
 class TestConfirmedNumbers:
-    FIRST = with_numbers(TWO_VISITS[0], {k: k + 1 for k in range(6)}, is_confirmed=True)
-
     def test_can_join_unmatched_fruitlets(self) -> None:
         visits = [
             made_visit(0, made_view("a", [Sphere(0, np.zeros(3), 6.0)])),
             made_visit(2, made_view("b", [Sphere(0, np.zeros(3), 16.0)])),
         ]
-        tracks = track(*(with_numbers(each, {0: 1}, is_confirmed=True) for each in visits))
-        assert list_track_ids(tracks) == [(0, 0)]
-        assert tracks[0].visits[visits[1].day].by_hand
+        entry = RowEntry(1, locate_sphere(0, *visits))
+        editable = edit_last(visits[0], replace(visits[1], entries=(entry,)))
+        assert list_track_ids(track(*editable.mark_same_cluster().scans)) == [(0, 0)]
 
     def test_can_swap_two_matches(self) -> None:
-        swapped = with_numbers(TWO_VISITS[1], {0: 2, 1: 1}, is_confirmed=True)
-        assert {(0, 1), (1, 0), (2, 2)} <= set(list_track_ids(track(self.FIRST, swapped)))
+        first, second = TWO_VISITS
+        entries = (
+            RowEntry(k + 1, locate_sphere(k, first) + locate_sphere(1 - k, second)) for k in (0, 1)
+        )
+        swapped = replace(second, entries=tuple(entries))
+        assert {(0, 1), (1, 0), (2, 2)} <= set(list_track_ids(track(first, swapped)))
 
     def test_can_split_a_match(self) -> None:
-        split = with_numbers(TWO_VISITS[1], {3: 7}, is_confirmed=True)
-        assert list_track_ids(track(self.FIRST, split)).count((3,)) == 2
+        first, second = TWO_VISITS
+        split = replace(second, entries=(RowEntry(7, locate_sphere(3, second), is_new=True),))
+        assert list_track_ids(track(first, split)).count((3,)) == 2

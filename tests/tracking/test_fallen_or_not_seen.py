@@ -9,6 +9,7 @@ from support.factories.clusters import (
     Sphere,
     later,
     list_track_ids,
+    locate_sphere,
     made_scan,
     made_view,
     made_visit,
@@ -18,8 +19,8 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.missing import update_fall_probability
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import AbsenceAnswer, ScanInput, Track
-from fieldcam.types import Answer, DetectionRef, Presence
+from fieldcam.tracking.tracks import RowEntry, ScanInput, Track
+from fieldcam.types import Answer, Presence
 
 GONE = 1
 """This fruitlet is on the right of the cluster, where no other fruitlet occludes it."""
@@ -135,9 +136,9 @@ def test_visit_without_a_capture_decides_nothing() -> None:
 )
 def test_answer_overrides_the_views(answer: Answer, pose: Pose | None, expected: Presence) -> None:
     visit = missing_at(2, pose)
-    answered = replace(visit, answers=(AbsenceAnswer(answer, 99, DetectionRef("a", GONE)),))
+    answered = replace(visit, entries=(RowEntry(99, locate_sphere(GONE, START), answer=answer),))
     assert presences([START, answered])[1] is expected
-    by_number = replace(visit, answers=(AbsenceAnswer(answer, of_gone(track(START)).number),))
+    by_number = replace(visit, entries=(RowEntry(of_gone(track(START)).number, answer=answer),))
     assert presences([START, by_number])[1] is expected
 
 
@@ -150,9 +151,9 @@ def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     view = replace(made_view("b", later(ring())), result=replace(whole, fruitlets=left))
     marked = replace(
         made_visit(2, view),
-        answers=(
-            AbsenceAnswer(Answer.FALLEN, 98, DetectionRef("a", gone[fell])),
-            AbsenceAnswer(Answer.HIDDEN, 99, DetectionRef("a", gone[1 - fell])),
+        entries=(
+            RowEntry(98, locate_sphere(gone[fell], START), answer=Answer.FALLEN),
+            RowEntry(99, locate_sphere(gone[1 - fell], START), answer=Answer.HIDDEN),
         ),
     )
     tracks = track(START, marked)

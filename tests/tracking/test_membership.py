@@ -8,6 +8,7 @@ from scipy.spatial.transform import Rotation
 from support.factories.clusters import (
     Pose,
     Sphere,
+    edit_last,
     later,
     list_loop_poses,
     made_scan,
@@ -17,7 +18,6 @@ from support.factories.clusters import (
     zigzag,
 )
 
-from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
@@ -74,7 +74,7 @@ def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
 @pytest.mark.parametrize("answered", [0, 1])
 def test_an_answer_on_either_visit_settles_a_doubted_first_visit(answered: int) -> None:
     scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
-    scans[: answered + 1] = CorrectedScans(tuple(scans[: answered + 1])).confirm().scans
+    scans[: answered + 1] = edit_last(*scans[: answered + 1]).confirm(is_at_tree=True).scans
     assert list_last(*scans).ambiguity is None
     assert list_rates(list_last(*scans))
 
@@ -96,7 +96,7 @@ def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_
     listed = list_last(first, second)
     assert (listed.ambiguity, list_rates(listed)) == (Ambiguity.UNLIKE_LAST_VISIT, [])
     assert (listed.count_before, listed.present, listed.count(Presence.FALLEN)) == (6, 4, 0)
-    assert list_last(first, replace(second, is_identified=True)).count(Presence.SIZED) == 4
+    assert edit_last(first, second).mark_same_cluster().listed.count(Presence.SIZED) == 4
 
 
 @pytest.mark.parametrize("roll_deg", [90, -90, 180])

@@ -16,6 +16,7 @@ from random import Random
 
 import numpy as np
 import pytest
+from support.factories.clusters import edit_last
 
 from export.data.render_sweeps import DAYS, PassShape, ViewTruth, plan_block
 from export.evaluate.crop_load import Cause, compare_forecasts, forecast_clusters, split_error
@@ -31,7 +32,6 @@ from export.evaluate.pass_scores import (
 from export.evaluate.passes import format_operators, format_report, load_cluster
 from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
-from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.types import Presence, Sighting
 from fieldcam.types.fruitlet_lists import Ambiguity
 from fieldcam.workflows.evaluation.comparison import compare_scans
@@ -99,9 +99,7 @@ def test_number_of_a_ruled_out_fruit_does_not_join_it_to_its_successor() -> None
     """A tap turns one ring gray, and another fruit then continues that ring's track."""
     cluster = load_loops("daylight", limit=6)[-1]
     (checked,) = check_all([cluster], Operator.ATTENTIVE)
-    unconfirmed = CorrectedScans(checked.scans).reopen()
-    stored = Counter(number.value for number in checked.scans[-1].numbers.values())
-    assert any(stored[row.number] > len(row.refs) for row in unconfirmed.listed.fruitlets)
+    unconfirmed = edit_last(*checked.scans).reopen()
     assert all(
         checked.find_owner(row) is not None for row in unconfirmed.listed.fruitlets if row.refs
     )
@@ -111,11 +109,12 @@ def test_confirming_a_doubted_list_gives_no_rates_or_falls_from_another_cluster(
     clusters: list[PassedCluster],
 ) -> None:
     """In version 0.8.0, it gave rates between unrelated fruit in about half of such cases."""
-    pairs = (CorrectedScans((one.scans[0], other.scans[1])) for one, other in pairwise(clusters))
+    pairs = (edit_last(one.scans[0], other.scans[1]) for one, other in pairwise(clusters))
     doubted = [scans for scans in pairs if scans.listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT]
     assert len(doubted) >= 3
     for scans in doubted:
-        for listed in scans.confirm().listed, scans.confirm(is_same_cluster=False).listed:
+        alone = scans.select(scans.scans[0].day).mark_other_cluster().select(scans.day)
+        for listed in scans.confirm(is_at_tree=True).listed, alone.confirm(is_at_tree=True).listed:
             assert not any(row.rate_mm_per_day for row in listed.fruitlets)
             assert not listed.count(Presence.FALLEN)
 

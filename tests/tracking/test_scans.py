@@ -9,18 +9,17 @@ from support.factories.clusters import (
     GROWN,
     Pose,
     Sphere,
+    edit_last,
     later,
     made_scan,
     made_view,
     made_visit,
     ring,
-    with_numbers,
 )
 
-from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import AbsenceAnswer, ScanInput
+from fieldcam.tracking.tracks import RowEntry, ScanInput
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.fruitlet_lists import (
     MAX_TURN_DEG,
@@ -113,7 +112,7 @@ def test_direction_is_toward_the_open_side_of_a_hidden_fruitlet(
 def test_operator_is_asked_after_the_last_view(answer: Answer) -> None:
     visit = scan_past_leaf(*range(MAX_VIEWS))
     assert list_last(FIRST, visit).next_step is NextStep.CONFIRM
-    listed = list_last(FIRST, replace(visit, answers=(AbsenceAnswer(answer, HIDDEN_NUMBER),)))
+    listed = list_last(FIRST, replace(visit, entries=(RowEntry(HIDDEN_NUMBER, answer=answer),)))
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6 - (answer is Answer.FALLEN))
 
 
@@ -136,8 +135,7 @@ def test_uncertain_match_gives_no_rate_and_asks_for_another_view() -> None:
 def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     before = made_scan(0, ring(without=HIDDEN)).views
     whole = made_view("whole", ring(), Pose(orbit_deg=10))
-    numbered = with_numbers(made_visit(0, *before), {0: 1, 2: 2, 3: 3, 4: 4, 5: 5})
-    visit = replace(numbered, added=frozenset({6}))
+    visit = edit_last(made_visit(0, *before)).add_hidden(None).scan
     listed = list_last(visit)
     assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
     found = list_last(replace(visit, views=(*before, whole)))
@@ -181,7 +179,7 @@ def test_full_pass_asks_for_a_nearby_look_only_for_a_hidden_one(direction: int) 
         replace(each, result=replace(each.result, window=None))  # No spot looks empty.
         for each in made_scan(2, later(ring(without=HIDDEN)), *orbits_deg).views
     )
-    corrected = CorrectedScans((FIRST, made_visit(2, *blind)))
+    corrected = edit_last(FIRST, made_visit(2, *blind))
     assert corrected.listed.next_step is NextStep.CONFIRM
     (missing,) = corrected.listed.missing
     listed = corrected.add_hidden(missing).listed

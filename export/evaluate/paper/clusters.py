@@ -42,7 +42,7 @@ class NamedCluster:
 def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
     """Yield a block's clusters, with the numbers that the operator confirmed as the truth.
 
-    The tracker gets no stored numbers and no sizes by hand, because it is what is being judged.
+    The tracker gets no matches and no sizes by hand, because it is what is being judged.
     """
     for tag_id in season.clusters:
         scans = [scan for scan in season.load_scans(tag_id) if scan.is_ready and scan.views]
@@ -51,9 +51,12 @@ def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
             for listed in season.load_lists(tag_id).by_day.values()
             for each in listed.fruitlets
         )
-        names = {ref: str(each.number) for each in rows if each.is_confirmed for ref in each.refs}
+        names = {ref: str(each.number) for each in rows if each.entry_number for ref in each.refs}
         if scans:
-            unaided = (replace(s, numbers={}, added=frozenset(), sizes=()) for s in scans)
+            unaided = []
+            for scan in scans:
+                answers = tuple(entry for entry in scan.entries if entry.answer)
+                unaided.append(replace(scan, entries=answers))
             yield NamedCluster(tag_id, tuple(unaided), names)
 
 

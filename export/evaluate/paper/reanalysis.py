@@ -5,7 +5,6 @@ from dataclasses import replace
 
 from export.evaluate.paper.clusters import NamedCluster
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.storage.journal.lists import align_corrections, apply_corrections
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import AnalysisResult, DetectionRef, Settings
@@ -34,8 +33,7 @@ def reanalyze_clusters(
                     name = cluster.names.get(DetectionRef(view.id, each.id))
                     if name and (found := find_detection(again.fruitlets, each.center_px)):
                         names[DetectionRef(view.id, found.id)] = name
-            answers = tuple(each._replace(detection=None) for each in visit.answers)
-            visits.append(replace(visit, views=tuple(views), answers=answers))
+            visits.append(replace(visit, views=tuple(views)))
         yield NamedCluster(cluster.tag_id, tuple(visits), names)
 
 
@@ -52,5 +50,5 @@ def _reanalyze(
     except (StorageError, ImageReadError):
         return None
     assert isinstance(result, AnalysisResult)
-    stated = align_corrections(capture.facts.statements, capture.correction)
-    return apply_corrections(replace(view, result=result), stated)
+    checked = season.get_scan(capture.tag_id or 0, capture.day).checked
+    return replace(view.unaided, result=result).with_list(checked)

@@ -13,7 +13,6 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.fruitlet_lists import Ambiguity
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +61,7 @@ class CaliperSheet:
 
 def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperSheet:
     """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
-    entered = season.get_scan(tag_id, day).caliper_sheet
+    entered = season.load_sheet(tag_id, day)
     last_sizes = {}
     for listed_on, scan_list in season.load_lists(tag_id).by_day.items():
         for row in scan_list.fruitlets:
@@ -71,7 +70,7 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
     rows = {number: CaliperRow(number, seen) for number, seen in entered.items()}
     listed = season.load_list(tag_id, day)
     for row in listed.fruitlets:
-        if listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT and row.refs and row.before is None:
+        if listed.is_link_in_doubt and row.refs and row.before is None:
             continue  # It may be of another cluster, and is listed only so that it can be checked.
         # A fruitlet is known unless today's caliper entry is the only evidence of it.
         rows[row.number] = CaliperRow(

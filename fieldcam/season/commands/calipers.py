@@ -7,12 +7,11 @@ from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.season.commands import check_diameter, check_tag_id
 from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
 from fieldcam.season.commands.errors import CommandRefusedError, DateChangedError
-from fieldcam.season.commands.fruitlets import confirm_last_photos
+from fieldcam.season.commands.fruitlets import plan_entry
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import store_numbers
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
-from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
+from fieldcam.types import Answer, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
@@ -70,12 +69,7 @@ def enter_caliper(
         if is_from_inches:
             message += " The calipers are set to inches."
 
-    stated: list[events.Event] = [event]
-    # The operator found this fruitlet by its number in the photo, so that number must not change.
-    stated += store_numbers(now.season, sheet.tag_id, now.day)
-    is_photo_of_today = bool(row.refs) and now.season.captures[row.refs[-1].view].day == now.day
-    scope = NumberScope.VISIT if is_photo_of_today else NumberScope.ANCHOR
-    stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number, scope)
+    stated = plan_entry(visit, event, now.day)
     open_rows = [row for row in sheet.rows if row.is_open]
     is_last_open_row = open_rows == [row]
     if is_last_open_row:
@@ -131,7 +125,7 @@ def _load_sheet(visit: OpenVisit) -> CaliperSheet:
 
 def _plan_missing(
     visit: OpenVisit, tag_id: int, row: CaliperRow, answer: Answer
-) -> tuple[events.Event, str]:
+) -> tuple[events.RowEvent, str]:
     """Return the event and the message for a known fruitlet that dropped or was not found."""
     if not row.is_known:
         raise CommandRefusedError(f"Fruitlet {row.number} is new, so it cannot be missing.")
@@ -142,7 +136,7 @@ def _plan_missing(
 
 def _plan_size(
     visit: OpenVisit, tag_id: int, row: CaliperRow, diameter_mm: float
-) -> tuple[events.Event, str]:
+) -> tuple[events.RowEvent, str]:
     """Return the event and the message for a caliper size. A likely mistake needs confirmation."""
     check_diameter(diameter_mm)
     visit.confirm(_question_size(row, diameter_mm, visit.now.day))

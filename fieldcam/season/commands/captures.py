@@ -1,15 +1,12 @@
 """Commands about a pass or a photo: discarding it, correcting its tag, and notes."""
 
-from collections.abc import Iterator
-
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.season.commands import CommandOutcome, check_tag_id
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passes, store_numbers
+from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passes
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Scan
-from fieldcam.tracking.tracks import FIRST_OUTLINE_ID
 from fieldcam.types import Status, cluster_name
 
 
@@ -33,15 +30,13 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     discarded = [capture for capture in attempt if capture in scan.active]
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
-        stated: list[events.Event] = [*exclude_passes(visit, attempt)]
-        if is_single:
-            added_again = list(_keep_pointed_fruit(visit, tag_id, last))
-            if added_again:
-                stated += added_again
-                stated += store_numbers(now.season, tag_id, now.day)
-        else:
+        visit.store.append(*exclude_passes(visit, attempt))
+        if not is_single:
             message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
-        visit.store.append(*stated)
+        if scan.stored_list and not set(scan.checked.views).isdisjoint(
+            view.id for view in discarded
+        ):
+            message += " Dropped its corrections, which Undo brings back."
         caliper_sizes = [
             sighting for sighting in scan.caliper_sheet.values() if sighting.diameter_mm
         ]
@@ -52,32 +47,18 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     return CommandOutcome(message, retaken=tag_id)
 
 
-def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterator[events.Added]:
-    """Yield an `Added` event for each new fruitlet that only a hand outline in `photo` shows.
-
-    The photo is being discarded, and these fruitlets would otherwise vanish from the list with it.
-    """
-    for row in visit.now.load_list(tag_id).fruitlets:
-        # Detection IDs from `FIRST_OUTLINE_ID` up are the operator's outlines.
-        is_pointed = all(r.view == photo.id and r.detection >= FIRST_OUTLINE_ID for r in row.refs)
-        if row.refs and is_pointed and row.before is None:
-            yield events.Added(visit.id, tag_id, number=row.number)
-
-
 def start_again(visit: OpenVisit) -> CommandOutcome:
     """Discard all of the current scan's photos, sizes and answers, after asking."""
     visit.check_not_exposing()
     tag_id = visit.require_tag()
     scan = visit.now.season.get_scan(tag_id, visit.now.day)
     name = cluster_name(tag_id)
-    # A `Retracted` is a `FruitletEvent` too, but it only cancels corrections, so it doesn't count.
-    statements = scan.facts.all(events.FruitletEvent)
-    corrections = [event for event in statements if not isinstance(event, events.Retracted)]
+    corrections = len(scan.entries) + (scan.stored_list is not None)
     amounts = []
     if scan.active:
         amounts.append(format_count(len(scan.active), "view"))
     if corrections:
-        amounts.append(format_count(len(corrections), "correction"))
+        amounts.append(format_count(corrections, "correction"))
     if scan.facts.last(events.Counted) and scan.count is not None:
         amounts.append("the count")
     if not amounts:
@@ -98,6 +79,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     now = visit.now
     check_tag_id(tag_id)
     captures = [last]
+    had_list = False
     retracted: list[events.Retracted] = []
     voided: list[events.ScanEvent] = []
     if last.tag_id is not None:
@@ -106,7 +88,10 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
         if not captures:
             raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
         if last.tag_id != tag_id:
-            retracted = _retract_since(visit, scan, captures[0])
+            had_list = captures[0].id in scan.checked.views
+            for number, statement in scan.entries.items():
+                if captures[0].precedes(statement.entry):
+                    retracted.append(events.Retracted(visit.id, scan.tag_id, number=number))
             voided = _void_count_since(visit, scan, captures[0])
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.state.is_known and last.tag_id != tag_id:
@@ -130,6 +115,8 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
         message += " It was discarded, so take another."
     if retracted:
         message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
+    if had_list:
+        message += " Check its list again."
     if voided:
         message += " Enter your count again."
     # Only a verdict of RETAKE can be due to the tag. The other views keep their sizes.
@@ -141,20 +128,8 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     return CommandOutcome(message, to_reanalyze=to_reanalyze)
 
 
-def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.Retracted]:
-    """Return the events that retract the fruitlets corrected since the capture `first`.
-
-    That capture and the following ones turned out to show another cluster than that of `scan`.
-    """
-    statements = scan.facts.select(events.FruitletEvent)
-    numbers = {
-        statement.event.number for statement in statements if first.precedes(statement.entry)
-    }
-    return [events.Retracted(visit.id, scan.tag_id, number=number) for number in sorted(numbers)]
-
-
 def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.ScanEvent]:
-    """Return the event that voids a count or a whole sheet made since that capture, if any was."""
+    """Return the event that voids a count or a whole sheet made since a capture, if any was."""
     if any(
         first.precedes(statement.entry) for statement in scan.facts.select(events.CalipersFinished)
     ):

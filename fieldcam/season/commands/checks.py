@@ -1,30 +1,32 @@
 """The commands of a check: correcting a list on its picture, and confirming it.
 
 Each names its scan by tag and day, because a list can be checked from anywhere. A confirmed list is
-locked until it is reopened.
+locked until it is reopened. `tracking/editing.py` has the edits, and these commands store them.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
-
-import msgspec
+from typing import TYPE_CHECKING, Self
 
 from fieldcam._util.text import format_count, format_sd
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import Pick, find_row, record_addition, record_statement
-from fieldcam.season.commands.scan_progress import (
-    check_unlocked,
-    locate_detection,
-    store_numbers,
-    to_pixel,
-)
+from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passes
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
-from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Answer, Detection, DetectionRef, EntryId, Presence, cluster_name
-from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types import DetectionRef, cluster_name
+from fieldcam.types.checked_lists import Outline
+from fieldcam.types.fruitlet_lists import (
+    Ambiguity,
+    Disagreement,
+    FruitletList,
+    ListedFruitlet,
+    ScanOutcome,
+)
+
+if TYPE_CHECKING:
+    from fieldcam.tracking.editing import EditableList
 
 LIST_CHANGED = "The list has just changed. Look at it again."
 
@@ -39,38 +41,98 @@ class ShownList:
 
 
 @dataclass(frozen=True, slots=True)
-class Outline:
-    """A fruit that the operator pointed at in a photo."""
+class Pick:
+    """The fruitlet that the operator means, as a screen showed it."""
 
-    capture: EntryId
-    detection: Detection
-    correction: str | None
-    """The corrected calibration that it was measured with, as in `SavedCapture`."""
-    is_circle: bool = False
-    """Whether its size is that of a circle which the operator fitted."""
+    tag_id: int
+    day: date
+    number: int
+    detection: DetectionRef | None = None
+    """One of its detections, which finds it if the list has changed since."""
+
+    @classmethod
+    def of(cls, tag_id: int, day: date, row: ListedFruitlet) -> Self:
+        """Return the pick for a row of a cluster's fruitlet list on a day."""
+        refs = row.refs or row.earlier_refs
+        return cls(tag_id, day, row.number, refs[0] if refs else None)
+
+
+def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
+    """Return the picked fruitlet's row on the list as it is now.
+
+    The list may have been renumbered since the screen showed it, so the pick's number is used
+    only if it has no detection.
+
+    Raises:
+        CommandRefusedError: If the fruitlet is no longer listed, its scan was skipped, or a photo
+            of that scan is being taken.
+    """
+    if (pick.tag_id, pick.day) == (visit.now.tag_id, visit.now.day):
+        visit.check_not_exposing()
+    if visit.now.season.get_scan(pick.tag_id, pick.day).is_skipped:
+        raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
+    listed = visit.now.season.load_list(pick.tag_id, pick.day)
+    number = listed.numbers.get(pick.detection) if pick.detection else pick.number
+    if number is None or (row := listed.find(number)) is None:
+        raise CommandRefusedError(f"Fruitlet {pick.number} is no longer on the list.")
+    return row
+
+
+def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
+    """Load a scan's list for an edit. This loads SciPy, so the UI thread must not call it."""
+    from fieldcam.tracking.editing import EditableList
+
+    season = visit.now.season
+    return EditableList(tuple(season.load_scans(tag_id)), day, season.load_list(tag_id, day))
+
+
+def store_list(
+    visit: OpenVisit, tag_id: int, edited: "EditableList", summary: str, *others: events.Event
+) -> str:
+    """Store an edited list with any other events of its command.
+
+    Returns:
+        The end of the command's message. It names the rows that are now linked to other fruitlets,
+        and the other visits' lists that now need a check.
+    """
+    day = edited.day
+    before = visit.now.season.load_lists(tag_id)
+    is_unknown = edited.listed.outcome is ScanOutcome.UNKNOWN
+    stored = events.ListStored(
+        visit.get_id_on(day), tag_id, edited.scan.checked, summary, is_unknown
+    )
+    visit.store.append(stored, *others)
+
+    after = visit.now.season.load_lists(tag_id)
+    numbers = after.all_by_day[day].numbers
+    message = ""
+    for row in before.all_by_day[day].fruitlets:
+        if row.refs and (number := numbers.get(row.refs[0], row.number)) != row.number:
+            message += f" Number {row.number} is now {number}."
+    for other_day in after.unchecked:
+        was_dropped = other_day in before.by_day and other_day not in after.by_day
+        if other_day != day and (was_dropped or other_day not in before.unchecked):
+            message += f" The list of {other_day:%b} {other_day.day} now needs a check."
+    return message
 
 
 def include(visit: OpenVisit, shown: ShownList, ref: DetectionRef) -> str:
     """Put an unlisted fruit on the list with all of its views, and judge the others again."""
-    season = visit.now.season
-    listed = _load_current(visit, shown)
+    editable = _open_current(visit, shown)
+    listed = editable.listed
     check_unlocked(listed)
     refs = next((refs for refs in listed.unlisted if ref in refs), None)
     if refs is None:
         raise CommandRefusedError(LIST_CHANGED)
-    included = [events.Included(*locate_detection(season, ref)) for ref in refs]
-    visit.store.append(*included, *store_numbers(season, shown.tag_id, shown.day))
-
-    now = visit.now.season.load_list(shown.tag_id, shown.day)
-    if ref not in now.numbers:
-        raise CommandRefusedError("That fruit is a part of another one on the list.")
+    edited = editable.include(refs)
+    now = edited.listed
     before = {ref for row in listed.fruitlets for ref in row.refs}
     joined = [row for row in now.fruitlets if row.refs and before.isdisjoint(row.refs)]
     left = [row for row in listed.fruitlets if row.refs and now.numbers.keys().isdisjoint(row.refs)]
     message = f"Added {format_numbers(joined or now.fruitlets[-1:])}."
     if left:
         message += f" {format_count(len(left), 'ring')} turned gray."
-    return message
+    return message + store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
 
 
 def can_remove(row: ListedFruitlet) -> bool:
@@ -88,14 +150,22 @@ def remove(visit: OpenVisit, pick: Pick) -> str:
     check_unlocked(season.load_list(pick.tag_id, pick.day))
     if not can_remove(row):
         raise CommandRefusedError(f"Fruitlet {row.number} is not on this visit's list.")
-    stated: list[events.Event] = []
-    for ref in row.refs:
-        stated.append(events.Struck(*locate_detection(season, ref), row.number))
-    statements = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
-    if not row.refs or any(event.number == row.number for event in statements):
-        stated.append(events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number))
-    visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
-    return f"Removed number {row.number}."
+    retracted = _retract_entry(visit, pick.tag_id, pick.day, row)
+    message = f"Removed number {row.number}."
+    editable = open_list(visit, pick.tag_id, pick.day)
+    if not (row.refs or editable.scan.is_touched):  # Only calipers had listed it.
+        visit.store.append(*retracted)
+        return message
+    summary = f"fruitlet {row.number} removed"
+    return message + store_list(visit, pick.tag_id, editable.exclude(row), summary, *retracted)
+
+
+def _retract_entry(
+    visit: OpenVisit, tag_id: int, day: date, row: ListedFruitlet | None
+) -> list[events.Retracted]:
+    if row is None or row.entry_number is None:
+        return []
+    return [events.Retracted(visit.get_id_on(day), tag_id, number=row.entry_number)]
 
 
 def add_outline(visit: OpenVisit, outline: Outline, pick: Pick | None = None) -> str:
@@ -116,27 +186,16 @@ def add_outline(visit: OpenVisit, outline: Outline, pick: Pick | None = None) ->
     check_unlocked(listed)
     if photo.id not in listed.used:
         raise CommandRefusedError("This photo is not one of the list's views.")
-    is_circle = outline.is_circle
-    outlined = events.Outlined(
-        photo.id, outline.detection, is_circle, photo.correction_name, photo.warp, is_circle
-    )
-    numbered = store_numbers(season, photo.tag_id, photo.day)
-    number = None if pick is None else find_row(visit, pick).number
-    if number is not None:
-        at_px = to_pixel(photo.warp.invert(outline.detection.center_px))
-        numbered.append(events.Numbered(photo.id, at_px, photo.tag_id, number))
-    visit.store.append(outlined, *numbered)
-
-    # A refusal rolls back the transaction with that event.
-    season = visit.now.season
-    now = season.load_list(photo.tag_id, photo.day)
-    *_, added = season.load_view(season.captures[photo.id]).result.fruitlets
-    row = now.find(now.numbers.get(DetectionRef(photo.id, added.id), 0))
-    if row is None or number not in (None, row.number):
+    picked = None if pick is None else find_row(visit, pick).number
+    edited, number = open_list(visit, photo.tag_id, photo.day).add_outline(outline, picked)
+    if number is None or (row := edited.listed.find(number)) is None:
         raise CommandRefusedError("That is another fruit. Try it in another view.")
-    if row.diameter_mm is None:
-        return f"Number {row.number} is listed without a size."
-    return f"Number {row.number} is {row.diameter_mm:.2f} mm{format_sd(row.sd_mm)}."
+    message = f"Number {number} is listed without a size."
+    if row.diameter_mm is not None:
+        message = f"Number {number} is {row.diameter_mm:.2f} mm{format_sd(row.sd_mm)}."
+    return message + store_list(
+        visit, photo.tag_id, edited, f"fruitlet {number} marked on the photo"
+    )
 
 
 def add_hidden(visit: OpenVisit, shown: ShownList, number: int | None = None) -> CommandOutcome:
@@ -147,74 +206,91 @@ def add_hidden(visit: OpenVisit, shown: ShownList, number: int | None = None) ->
         shown: The list.
         number: A missing fruitlet of the last visit, or None for one that no list has had.
     """
-    listed = _load_unchanged(visit, shown)
-    check_unlocked(listed)
-    if number is None:
-        new = Pick.of_new(visit.now.season, shown.tag_id, shown.day, listed)
-        number = record_addition(visit, new, None)
-    elif (row := listed.find(number)) is None or row.is_present:
+    editable = _open_unchanged(visit, shown)
+    check_unlocked(editable.listed)
+    row = None if number is None else editable.listed.find(number)
+    if number is not None and (row is None or row.is_present):
         raise CommandRefusedError(f"Fruitlet {number} is not missing.")
-    else:
-        pick = Pick.of(shown.tag_id, shown.day, row)
-        record_statement(visit, pick, events.Missing, answer=Answer.HIDDEN, is_present=True)
+    number = number or editable.listed.next_number
+    retracted = _retract_entry(visit, shown.tag_id, shown.day, row)
+    edited = editable.add_hidden(row)
+    effects = store_list(visit, shown.tag_id, edited, f"fruitlet {number} hidden", *retracted)
     reopened = shown.tag_id if shown.day == visit.now.day else None
-    return CommandOutcome(f"Number {number} is hidden.", reopened=reopened)
+    return CommandOutcome(f"Number {number} is hidden.{effects}", reopened=reopened)
 
 
 def confirm_list(visit: OpenVisit, shown: ShownList, is_at_tree: bool) -> CommandOutcome:
-    """Record that the listed fruit is the cluster's and, at the tree, that it has no other."""
-    listed = _load_unchanged(visit, shown)
-    present = [row for row in listed.fruitlets if row.is_present]
-    if is_at_tree and not present:
+    """Record that the listed fruit is the cluster's and, at the tree, that it has no other.
+
+    For a list that is marked as another cluster's, record that the views show none of its fruit.
+    """
+    editable = _open_unchanged(visit, shown)
+    listed = editable.listed
+    if listed.is_link_in_doubt:
+        raise CommandRefusedError("This list does not fit the last visit. Compare the two first.")
+    if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
+        return _store_confirmation(visit, shown, editable.confirm_none(is_bare=False))
+    if is_at_tree and not listed.present:
         return call_bare(visit, shown)
     check_unlocked(listed)
-    return _record_confirmation(visit, shown, present, is_at_tree)
+    return _store_confirmation(visit, shown, editable.confirm(is_at_tree))
 
 
 def call_bare(visit: OpenVisit, shown: ShownList) -> CommandOutcome:
     """Record that a cluster has no fruit, so that any in its views is a neighbor's."""
-    listed = _load_unchanged(visit, shown)
-    if listed.present or listed.outcome is ScanOutcome.BARE:
-        check_unlocked(listed)
-    if visit.now.season.get_scan(shown.tag_id, shown.day).has_counted_fruit:
+    editable = _open_unchanged(visit, shown)
+    if editable.listed.outcome is not ScanOutcome.UNKNOWN:
+        check_unlocked(editable.listed)
+    if editable.scan.has_counted_fruit:
         raise CommandRefusedError("Somebody has counted fruit here. Correct that count first.")
-    outcome = _record_confirmation(visit, shown, [], is_complete=True)
-    rows = visit.now.season.load_list(shown.tag_id, shown.day).fruitlets
-    if remaining := [row for row in rows if row.is_present]:
-        raise CommandRefusedError(
-            f"First remove {format_numbers(remaining)}, which a person added."
-        )
-    return outcome
+    return _store_confirmation(visit, shown, editable.confirm_none(is_bare=True))
 
 
-def answer_link(visit: OpenVisit, shown: ShownList, is_same_cluster: bool) -> CommandOutcome:
-    """Record whether a confirmed list and the last one, which it does not fit, are one cluster."""
-    season = visit.now.season
-    listed = _load_unchanged(visit, shown)
-    confirmation = season.get_scan(shown.tag_id, shown.day).confirmation
-    if confirmation is None or not listed.is_link_in_doubt:
+def mark_same_cluster(visit: OpenVisit, shown: ShownList) -> str:
+    """Record that a list and the last one, which it does not fit, show one cluster."""
+    editable = _open_unchanged(visit, shown)
+    if not editable.listed.is_link_in_doubt:
         raise CommandRefusedError(LIST_CHANGED)
-    lists = season.load_lists(shown.tag_id).by_day
-    last_day = max(day for day in lists if day < shown.day and lists[day].used)
-    earlier_refs = [ref for row in lists[last_day].fruitlets for ref in row.refs]
-    earlier = tuple(locate_detection(season, ref) for ref in earlier_refs)
-    stated: list[events.Event] = [
-        msgspec.structs.replace(confirmation, is_same_cluster=is_same_cluster, earlier=earlier)
-    ]
-    if not is_same_cluster and lists[last_day].is_confirmed:
-        stated.append(events.ListReopened(visit.get_id_on(last_day), shown.tag_id))
-    visit.store.append(*stated)
-    if is_same_cluster:
-        return _describe_confirmation(visit, shown)
-    return CommandOutcome(f"The list of {last_day:%b} {last_day.day} now needs a check.")
+    effects = store_list(
+        visit, shown.tag_id, editable.mark_same_cluster(), "same cluster as before"
+    )
+    return f"Both visits show one cluster.{effects}"
+
+
+def mark_other_cluster(visit: OpenVisit, shown: ShownList, day: date) -> CommandOutcome:
+    """Record that the list of `day`, one of two that do not fit, is not of the tag's cluster."""
+    listed = _open_unchanged(visit, shown).listed
+    if not listed.is_link_in_doubt or day not in (shown.day, listed.compared_with):
+        raise CommandRefusedError(LIST_CHANGED)
+    edited = open_list(visit, shown.tag_id, day).mark_other_cluster()
+    effects = store_list(visit, shown.tag_id, edited, "marked as another cluster")
+    message = f"The list of {day:%b} {day.day} is left out until it is corrected.{effects}"
+    return CommandOutcome(message, retaken=shown.tag_id if day == visit.now.day else None)
 
 
 def reopen(visit: OpenVisit, shown: ShownList) -> str:
-    """Unlock a confirmed list, which takes back the confirmation."""
-    if not _load_current(visit, shown).is_confirmed:
+    """Take back a list's confirmation, and any answer about which cluster it shows."""
+    editable = _open_current(visit, shown)
+    if not (editable.listed.is_confirmed or editable.scan.checked.is_other_cluster):
         raise CommandRefusedError("This list is not confirmed.")
-    visit.store.append(events.ListReopened(visit.get_id_on(shown.day), shown.tag_id))
-    return "The list is open again."
+    effects = store_list(visit, shown.tag_id, editable.reopen(), "list reopened")
+    return f"The list is open again.{effects}"
+
+
+def restore(visit: OpenVisit, shown: ShownList) -> str:
+    """Bring back the corrected list that new views replaced, and discard those views."""
+    if Disagreement.REPLACED not in _open_unchanged(visit, shown).listed.disagreements:
+        raise CommandRefusedError(LIST_CHANGED)
+    season = visit.now.season
+    scan = season.get_scan(shown.tag_id, shown.day)
+    view_ids = (scan.replaced_list or scan.checked).views
+    withdrawn = (season.withdrawn[key] for key in view_ids if key in season.withdrawn)
+    exclusions = (stated for view in withdrawn for stated in view.facts.select(events.PassExcluded))
+    for entry_id in dict.fromkeys(stated.entry.id for stated in exclusions):
+        visit.store.append(events.Undone(entry_id))
+    if new_views := [view for view in scan.active if view.id not in view_ids]:
+        visit.store.append(*exclude_passes(visit, new_views))
+    return f"Restored the corrected list, and discarded {format_count(len(new_views), 'view')}."
 
 
 def format_numbers(rows: Sequence[ListedFruitlet]) -> str:
@@ -223,7 +299,7 @@ def format_numbers(rows: Sequence[ListedFruitlet]) -> str:
     return f"numbers {', '.join(others)} and {last}" if others else f"number {last}"
 
 
-def _load_current(visit: OpenVisit, shown: ShownList) -> FruitletList:
+def _open_current(visit: OpenVisit, shown: ShownList) -> "EditableList":
     """Return a scan's list as it is now, or raise CommandRefusedError if it cannot be checked."""
     now = visit.now
     if (shown.tag_id, shown.day) == (now.tag_id, now.day):
@@ -233,54 +309,37 @@ def _load_current(visit: OpenVisit, shown: ShownList) -> FruitletList:
         raise CommandRefusedError("This cluster has no complete scan. Scan it first.")
     if now.season.get_scan(shown.tag_id, shown.day).is_analyzing:
         raise CommandRefusedError("A photo of this cluster is being analyzed. Wait for its list.")
-    return listed
+    return open_list(visit, shown.tag_id, shown.day)
 
 
-def _load_unchanged(visit: OpenVisit, shown: ShownList) -> FruitletList:
-    """Return what `_load_current` does, or refuse if its rows are not those that were shown."""
-    listed = _load_current(visit, shown)
-    seen, current = (
-        [(row.number, row.presence, row.refs) for row in fruitlet_list.fruitlets]
-        for fruitlet_list in (shown.listed, listed)
-    )
-    if seen != current:
+def _open_unchanged(visit: OpenVisit, shown: ShownList) -> "EditableList":
+    """Return what `_open_current` does, or refuse if the list is not as it was shown."""
+    editable = _open_current(visit, shown)
+    if editable.listed.fingerprint != shown.listed.fingerprint:
         raise CommandRefusedError(LIST_CHANGED)
-    return listed
+    return editable
 
 
-def _record_confirmation(
-    visit: OpenVisit, shown: ShownList, rows: Sequence[ListedFruitlet], is_complete: bool
+def _store_confirmation(
+    visit: OpenVisit, shown: ShownList, edited: "EditableList"
 ) -> CommandOutcome:
-    season = visit.now.season
-    confirmed = events.ListConfirmed(
-        visit.get_id_on(shown.day),
-        shown.tag_id,
-        season.load_list(shown.tag_id, shown.day).used,
-        tuple(_locate_fruitlet(season, row) for row in rows),
-        is_complete,
-    )
-    numbers = store_numbers(season, shown.tag_id, shown.day) if rows else []
-    visit.store.append(confirmed, *numbers)
-    return _describe_confirmation(visit, shown)
-
-
-def _locate_fruitlet(season: StoredSeason, row: ListedFruitlet) -> events.ConfirmedFruitlet:
-    pixels = tuple(locate_detection(season, ref) for ref in row.refs)
-    return events.ConfirmedFruitlet(row.number, pixels)
-
-
-def _describe_confirmation(visit: OpenVisit, shown: ShownList) -> CommandOutcome:
-    """Say what has followed from a confirmation, and end the scan if it is today's."""
-    listed = visit.now.season.load_list(shown.tag_id, shown.day)
+    """Store a confirmed list, say what follows from it, and end the scan if it is today's."""
+    listed = edited.listed
+    present = [row for row in listed.fruitlets if row.is_present]
+    confirmation = edited.scan.checked.confirmation
+    if present and confirmation is not None and not confirmation.present:
+        raise CommandRefusedError(
+            f"First remove {format_numbers(present)}, which a person entered."
+        )
     name = cluster_name(shown.tag_id).capitalize()
-    fallen = [row for row in listed.missing if row.presence is Presence.FALLEN]
-    message = f"{name}: confirmed {format_count(listed.present, 'fruitlet')}."
+    summary = f"confirmed {format_count(listed.present, 'fruitlet')}"
+    message = f"{name}: {summary}."
     if listed.outcome is ScanOutcome.BARE:
+        summary = "called bare"
         message = f"{name} is bare."
-    elif listed.ambiguity is Ambiguity.UNLIKE_LATER_VISIT:
-        message += " It stays out of the forecast. If the later list is the wrong one, reopen that."
-    elif listed.outcome is ScanOutcome.UNKNOWN and not listed.is_link_in_doubt:
+    elif listed.outcome is ScanOutcome.UNKNOWN:
         message += " The scan is still left out of the forecast."
-    elif listed.is_complete and fallen:
+    elif fallen := [row for row in listed.missing if row.is_fall_stated]:
         message += f" {format_numbers(fallen).capitalize()} fell."
+    message += store_list(visit, shown.tag_id, edited, summary)
     return CommandOutcome(message, finished=shown.tag_id if shown.day == visit.now.day else None)

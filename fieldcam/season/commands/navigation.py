@@ -8,7 +8,6 @@ from fieldcam.season.commands.errors import (
     CommandRefusedError,
     ConfirmationRequiredError,
 )
-from fieldcam.season.commands.scan_progress import store_shown_numbers
 from fieldcam.season.commands.visit import FIRST_TREE, OpenVisit, VisitState
 from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
@@ -50,8 +49,7 @@ def go_to(visit: OpenVisit, tag_id: int) -> str:
     stop = visit.now.route.find_stop(tag_id)
     if stop is None:
         raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
-    if tag_id != visit.now.tag_id:
-        _walk_on(visit, tag_id)
+    visit.move_to(tag_id)
     remark = ", which is already done" if stop.state.is_known else ""
     return f"At {cluster_name(tag_id)}{remark}."
 
@@ -84,7 +82,7 @@ def go_to_next_tree(visit: OpenVisit) -> str:
     due = [stop for stop in stops if stop.state.is_due]
     candidates = due or stops
     tag_id = candidates[0].tag_id if candidates else None
-    _walk_on(visit, tag_id, tree)
+    visit.store.append(events.Moved(visit.id, tag_id, tree))
     if stops:
         return f"Tree {tree}."
     return f"You are at tree {tree}. Each new tag is added to the route."
@@ -119,15 +117,7 @@ def follow_aim(visit: OpenVisit, tag_id: int) -> None:
     if current != tag_id:
         # A new tag joins the tree that the operator is at.
         is_new = visit.now.route.find_stop(tag_id) is None
-        _walk_on(visit, tag_id, tree if is_new else None)
-
-
-def _walk_on(visit: OpenVisit, tag_id: int | None, tree: str | None = None) -> None:
-    """Store the numbers of the current scan, and then a move to another cluster or tree."""
-    now = visit.now
-    if now.tag_id is not None:  # Reading the scan after the move would fold the season twice.
-        store_shown_numbers(visit, now.tag_id, now.day)
-    visit.store.append(events.Moved(visit.id, tag_id, tree))
+        visit.store.append(events.Moved(visit.id, tag_id, tree if is_new else None))
 
 
 def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> None:

@@ -1,6 +1,6 @@
-"""Ending a pass, keeping a scan as it is, and storing the numbers of its fruitlet list."""
+"""Ending a pass, and keeping a scan as it is."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from datetime import date
 
 from fieldcam._util.text import format_count
@@ -10,12 +10,8 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, group_by_pass
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import DetectionRef, EntryId, Presence, ScanState, cluster_name
-from fieldcam.types.fruitlet_lists import FruitletList, NextStep, ScanOutcome
-from fieldcam.types.results import PointPx
-
-NUMBERS_SHOWN = "the app showed these numbers"
-"""The reason of an entry that only stores a list's numbers, and so is no step for Undo."""
+from fieldcam.types import EntryId, Presence, ScanState, cluster_name
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 
 
 def check_unlocked(listed: FruitletList) -> None:
@@ -48,7 +44,6 @@ def end_pass(visit: OpenVisit, first_view: EntryId, is_complete: bool) -> None:
     views = season.get_scan(first.tag_id, first.day).list_pass(first)
     view_ids = tuple(view.id for view in views)
     visit.store.append(events.PassRecorded(season.block.id, view_ids, is_complete))
-    store_final_numbers(visit, first.tag_id)
 
 
 def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> CommandOutcome:
@@ -99,7 +94,6 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
             to_keep.append(capture)
     if to_keep:
         visit.store.append(*(events.Kept(capture.id) for capture in to_keep))
-    store_shown_numbers(visit, tag_id, day)
     is_today = day == visit.now.day
     if is_today:
         visit.advance(tag_id)
@@ -123,77 +117,3 @@ def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bo
         return f"{name} is finished."
     on_tree = format_count(listed.on_tree, "fruitlet")
     return f"{name} is finished: {listed.count(Presence.SIZED)} of {on_tree} sized."
-
-
-def store_final_numbers(visit: OpenVisit, tag_id: int | None) -> None:
-    """Store the numbers of today's scan of a cluster, if it is complete or was left.
-
-    Before that, another view may still correct a match.
-    """
-    now = visit.now
-    if tag_id is None:
-        return
-    if tag_id != now.tag_id or now.load_list(tag_id).next_step is NextStep.DONE:
-        store_shown_numbers(visit, tag_id, now.day)
-
-
-def store_shown_numbers(visit: OpenVisit, tag_id: int, day: date) -> None:
-    """Store the numbers of a measured scan, so that only the operator can change them from now on.
-
-    A capture that has numbers gets no more. They would outlast a later pass that is withdrawn.
-    """
-    season = visit.now.season
-    if season.get_scan(tag_id, day).is_analyzing:
-        return
-    listed = season.load_list(tag_id, day)
-    if listed.outcome is not ScanOutcome.MEASURED:
-        return
-    numbered = {stored.capture for stored in season.get_cluster(tag_id).numbers}
-    if all(ref.view in numbered for ref in listed.numbers):
-        return  # Finding that nothing is new would load the views of every visit.
-    shown = store_numbers(season, tag_id, day)
-    if new := [number for number in shown if number.capture not in numbered]:
-        visit.store.append(*new, why=NUMBERS_SHOWN)
-
-
-def store_numbers(
-    season: StoredSeason, tag_id: int, day: date, changed: Mapping[DetectionRef, int] | None = None
-) -> list[events.Numbered]:
-    """Return the events that would store the fruitlet numbers on a cluster's list of a day.
-
-    All of a scan's numbers are stored at once, because together they define its cluster. Numbers
-    that are already stored get no event. `changed` gives some detections another number than the
-    list shows. The caller appends the events.
-    """
-    known_days = season.load_lists(tag_id).by_day
-    if day not in known_days and any(later > day for later in known_days) and not changed:
-        return []  # Later scans were numbered without this one, so it must take their numbers.
-    scans = season.load_scans(tag_id)
-    stored = {ref: number.value for scan in scans for ref, number in scan.numbers.items()}
-    wanted = dict(season.load_list(tag_id, day).numbers)
-    if changed:
-        wanted.update(changed)
-    numbered = []
-    for ref, number in wanted.items():
-        if stored.get(ref) != number:
-            capture, at_px = locate_detection(season, ref)
-            numbered.append(events.Numbered(capture, at_px, tag_id, number))
-    return numbered
-
-
-def locate_detection(season: StoredSeason, ref: DetectionRef) -> events.PixelRef:
-    """Return the capture and the pixel under which a statement about a detection is stored.
-
-    The pixel is the detection's center as the capture's first calibration rectifies it, so that it
-    stays valid after a recalibration.
-    """
-    view = season.load_view(season.captures[ref.view])
-    center_px = next(
-        fruitlet.center_px for fruitlet in view.result.fruitlets if fruitlet.id == ref.detection
-    )
-    return ref.view, to_pixel(view.warp.invert(center_px))
-
-
-def to_pixel(point_px: PointPx) -> events.Pixel:
-    """Round a position to the nearest pixel."""
-    return round(point_px[0]), round(point_px[1])

@@ -83,13 +83,5 @@ def resolve_conflict(store: Store, prefix: str) -> list[Conflict]:
             f"{prefix!r} does not identify one side of a conflict.",
             "Run `fieldcam office status` to list the conflicts.",
         )
-    kept = [claim.event for _, claim in sides]
-    # A match also renumbered the detections that it displaced.
-    displaced = (
-        event
-        for event in sides[0][1].entry.events
-        if isinstance(event, events.Numbered) and event not in kept
-    )
-    is_match = isinstance(kept[0], events.Numbered)
-    store.append(*kept, *(displaced if is_match else ()), why="a conflict was resolved")
+    store.append(*(claim.event for _, claim in sides), why="a conflict was resolved")
     return [conflict for conflict, _ in sides]

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.scan_progress import NUMBERS_SHOWN, exclude_passes
+from fieldcam.season.commands.scan_progress import exclude_passes
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Statement
@@ -15,8 +15,6 @@ from fieldcam.types import cluster_name
 
 PHOTO_UNDONE = "the photo was undone"
 """The reason of the entry that discards a photo for the undo key."""
-NUMBERS_UNDONE = "their photo was undone"
-"""The reason of the entry just before that one, if the photo's scan had stored numbers."""
 STEP_UNDONE = "the step was undone"
 """The reason of an undo that Redo can take back."""
 
@@ -28,8 +26,6 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
     """
     steps = _list_steps(visit)
     if (photo := _find_last_photo(visit, steps)) is not None:
-        if numbers := _undo_later_numbers(visit, photo.entry, photo.tag_id):
-            visit.store.append(*numbers, why=NUMBERS_UNDONE)
         visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
         label = "the photo"
         tag_id = photo.tag_id
@@ -78,16 +74,11 @@ def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     label = "the photo"
     if undo.reason == STEP_UNDONE:
         step = visit.store.journal.find(undo.events[0].parent or "") or undo
-        label = _get_label(step)
+        label = step.events[0].undo_label
     step_tag = _get_tag(visit, step)
     if tag_id not in (None, step_tag):
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has nothing to redo.")
-    numbers = [
-        entry for entry in own if (entry.seq, entry.reason) == (undo.seq - 1, NUMBERS_UNDONE)
-    ]
-    # Numbers that were stored since are those of the list without the step.
-    stale = _undo_later_numbers(visit, undo, step_tag)
-    visit.store.append(*(events.Undone(entry.id) for entry in (undo, *numbers)), *stale)
+    visit.store.append(events.Undone(undo.id))
     if step_tag is None:
         return CommandOutcome(f"Redone: {label}.")
     if tag_id is None:
@@ -114,37 +105,19 @@ def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> 
 def revoke(store: Store, entry: Entry) -> str:
     """Undo an undoable entry, and return its name for the message, such as "the skip"."""
     store.append(events.Undone(entry.id))
-    return _get_label(entry)
-
-
-def _get_label(entry: Entry) -> str:
-    undo = entry.events[0].undo
-    assert undo is not None
-    _, label = undo
-    return label
+    return entry.events[0].undo_label
 
 
 def _undo_step(visit: OpenVisit, step: Entry) -> str:
     """Undo a step in a way that Redo can take back, and return its name for the message."""
-    numbers = _undo_later_numbers(visit, step, _get_tag(visit, step))
-    visit.store.append(events.Undone(step.id), *numbers, why=STEP_UNDONE)
-    return _get_label(step)
-
-
-def _undo_later_numbers(visit: OpenVisit, step: Entry, tag_id: int | None) -> list[events.Undone]:
-    """Return the events that undo the numbers which this app stored for a cluster after a step."""
-    undos = []
-    for entry in visit.now.season.entries:
-        is_later = entry.device == step.device and entry.has_seen(step)
-        if is_later and entry.reason == NUMBERS_SHOWN and _get_tag(visit, entry) == tag_id:
-            undos.append(events.Undone(entry.id))
-    return undos
+    visit.store.append(events.Undone(step.id), why=STEP_UNDONE)
+    return step.events[0].undo_label
 
 
 def _list_steps(visit: OpenVisit) -> list[Entry]:
     """Return this device's commands since the visit began that a walk can undo, oldest first.
 
-    Imports, reprocessing and the app's own numbers are left out. So are the entries by which undo
+    Imports and reprocessing are left out. So are the entries by which undo
     discarded a photo, or the next undo would bring that photo back.
     """
     entries = visit.now.season.entries
@@ -153,8 +126,7 @@ def _list_steps(visit: OpenVisit) -> list[Entry]:
     own = (
         entry
         for entry in entries[began:]
-        if entry.device == device and entry.is_by_person
-        if entry.reason not in (PHOTO_UNDONE, NUMBERS_SHOWN)
+        if entry.device == device and entry.is_by_person and entry.reason != PHOTO_UNDONE
     )
     return filter_undoable(own, (UndoScope.WALK, UndoScope.FRUITLETS))
 

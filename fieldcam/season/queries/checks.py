@@ -52,12 +52,17 @@ def load_next_check(
 def list_unchecked(season: StoredSeason) -> list[tuple[int, date]]:
     """Return the tag and the day of each list that needs a check.
 
-    Those that the forecast leaves out come first, because the advice may wait for them. The others
-    follow by visit, newest first, and along the route.
+    A cluster's lists are together and oldest first, because correcting one may settle the next.
+    The clusters with a list that the forecast leaves out come first, because the advice may wait
+    for them. Otherwise, they follow the route.
     """
-    ranks = {}
-    for position, tag_id in enumerate(dict.fromkeys((*season.route, *season.clusters))):
+    urgent = []
+    others = []
+    for tag_id in dict.fromkeys((*season.route, *season.clusters)):
         lists = season.load_lists(tag_id)
-        for day in lists.unchecked:
-            ranks[tag_id, day] = day in lists.by_day, -day.toordinal(), position
-    return sorted(ranks, key=ranks.__getitem__)
+        scans = [(tag_id, day) for day in lists.unchecked]
+        if lists.by_day.keys() >= set(lists.unchecked):
+            others += scans
+        else:
+            urgent += scans
+    return urgent + others

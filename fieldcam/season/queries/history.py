@@ -11,7 +11,6 @@ from fieldcam.growth.visits import is_same_visit
 from fieldcam.season.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
-from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Correction, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import (
@@ -171,7 +170,7 @@ def load_history(
         (
             correction.statement.entry.id,
             correction.statement.event.describe(),
-            _get_photo(correction),
+            correction.capture,
         ): correction
         for correction in season.iter_corrections()
         if correction.tag_id == tag_id
@@ -187,7 +186,7 @@ def load_history(
         None if chosen is None else DisplayedCapture.load(season, chosen),
         day,
         fruitlet_list,
-        season.get_scan(tag_id, day).caliper_sheet,
+        season.load_sheet(tag_id, day),
         load_last_photo(season, tag_id, day),
         tuple(_iter_paired_sizes_mm(season)),
         comparison if has_content else None,
@@ -209,20 +208,11 @@ def _choose_photo(
     return pages[-1] if pages else None
 
 
-def _get_photo(correction: Correction) -> EntryId | None:
-    """Return the ID of the capture that a correction concerns as a whole, or else None."""
-    return (
-        None
-        if isinstance(correction.statement.event, events.DetectionEvent)
-        else correction.capture
-    )
-
-
 def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]:
     for scan in (scan for visit in season.visits.values() for scan in visit.scans):
         sizes = {
             n: sighting.diameter_mm
-            for n, sighting in scan.caliper_sheet.items()
+            for n, sighting in season.load_sheet(scan.tag_id, scan.day).items()
             if sighting.diameter_mm
         }
         fruitlet_list = (
@@ -242,9 +232,10 @@ def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture
 
 
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:
-    """Load the fullest photo of a cluster's last measured scan before a day, if there is one."""
+    """Load the fullest photo of a cluster's last earlier list with fruit in its views, if any."""
+    lists = season.load_lists(tag_id).by_day
     earlier = [
-        fruitlet_list for on, fruitlet_list in season.load_lists(tag_id).by_day.items() if on < day
+        lists[on] for on in lists if on < day and any(row.refs for row in lists[on].fruitlets)
     ]
     capture = find_fullest_photo(season, earlier)
     return None if capture is None else DisplayedCapture.load(season, capture)

@@ -9,13 +9,16 @@ withdrawing one leaves the scan as it was before. Each pass is compared with tho
    Single photos are the exception, because the first is no more reliable than the next. They are
    fused, and the majority decides.
 4. An interrupted pass replaces nothing, and a pass without a usable view changes nothing.
-5. No pass replaces an attempt that a person has corrected or confirmed since, even as bare.
+5. A stored list names its own views, and only the passes that its author did not have are compared
+   with those. None replaces it unless the edit left the scan unknown. A bare list stays, but moves
+   on to a new pass, so that a person can look at any fruit in that.
 """
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Statement
 from fieldcam.storage.journal.season import Capture, Scan, group_by_pass
 from fieldcam.tracking.tracks import View
 from fieldcam.types import EntryId
@@ -34,6 +37,8 @@ def choose_attempt(
     passes = group_by_pass(capture for capture in scan.views if capture.id in views)
     if len(passes) < 2:
         return scan
+    if (stored := scan.stored_list) is not None:
+        passes = _regroup(passes, stored)
     from fieldcam.tracking.fusion import is_usable, select_fitting_views  # This loads SciPy.
 
     def list_usable(captures: Sequence[Capture]) -> list[Capture]:
@@ -48,7 +53,8 @@ def choose_attempt(
         if not later_usable:
             current = current + later
             continue
-        if not any(capture in scan.conclusive for capture in earlier_usable):
+        is_replaceable = stored is None or stored.event.is_unknown or scan.checked.is_bare
+        if is_replaceable and not any(capture in scan.conclusive for capture in earlier_usable):
             current = later if is_conclusive else current + later
             continue
 
@@ -57,12 +63,10 @@ def choose_attempt(
         fitting = select_fitting_views(earlier_views, later_views, is_lenient=_is_single(later))
         outliers = [capture for capture in later_usable if views[capture.id] not in fitting]
         may_replace = is_conclusive and (_is_complete(later) or bool(outliers))
-        if _was_checked_since(scan, current, later[0]):
-            may_replace = False
-        if may_replace and not is_measured(_restrict(scan, current)):
+        if is_replaceable and may_replace and not is_measured(_restrict(scan, current)):
             current = later
             contradicting = 0
-        elif _is_single(later) and _is_single(earlier_usable):
+        elif stored is None and _is_single(later) and _is_single(earlier_usable):
             current = current + later
         elif not any(capture.has_unseen_warning for capture in later_usable):
             current = current + [capture for capture in later if capture not in outliers]
@@ -71,21 +75,21 @@ def choose_attempt(
     return replace(_restrict(scan, current), contradicting_views=contradicting)
 
 
-def _was_checked_since(scan: Scan, attempt: Sequence[Capture], later: Capture) -> bool:
-    """Return whether a person corrected or confirmed an attempt once a later view existed."""
-    view_ids = {capture.id for capture in attempt}
-    entries = [
-        statement.entry
-        for statement in scan.facts.select(events.ListConfirmed)
-        if not view_ids.isdisjoint(statement.event.captures)
-    ]
-    for capture in attempt:
-        for statement in capture.facts.statements:
-            event = statement.event
-            is_matched_by_hand = isinstance(event, events.Numbered) and event.is_confirmed
-            if is_matched_by_hand or isinstance(event, events.ViewCorrection):
-                entries.append(statement.entry)
-    return any(later.precedes(entry) for entry in entries)
+def _regroup(
+    passes: Sequence[list[Capture]], stored: Statement[events.ListStored]
+) -> list[list[Capture]]:
+    """Return a stored list's views with their extra views, and then the passes that came later."""
+    view_ids = stored.event.checked.views
+    attempt = []
+    later_passes = []
+    for captures in passes:
+        listed = [capture for capture in captures if capture.id in view_ids]
+        later = [capture for capture in captures if not stored.entry.has_seen(capture.entry)]
+        if listed:
+            attempt += listed + later
+        elif later:
+            later_passes.append(later)
+    return [attempt, *later_passes]
 
 
 def _restrict(scan: Scan, attempt: Sequence[Capture]) -> Scan:

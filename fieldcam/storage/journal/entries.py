@@ -18,7 +18,6 @@ from fieldcam.storage.journal.events import (
     Captured,
     Count,
     Event,
-    Id,
     Line,
     PassEvent,
     Text,
@@ -27,6 +26,7 @@ from fieldcam.storage.journal.events import (
 )
 from fieldcam.storage.journal.legacy import convert_events
 from fieldcam.types import EntryId
+from fieldcam.types.checked_lists import Id
 from fieldcam.types.serialization import dump_json, unpack_array
 
 EventT = TypeVar("EventT", bound=Event, covariant=True)

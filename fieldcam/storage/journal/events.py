@@ -25,13 +25,13 @@ from fieldcam.types import (
     Answer,
     Detection,
     Exposure,
-    NumberScope,
     PixelFormat,
     Position,
     Setting,
     Status,
 )
 from fieldcam.types.accuracy import AccuracyOutcome
+from fieldcam.types.checked_lists import CheckedList, Id, Number, PixelRef, Pixels
 from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_arrays
 from fieldcam.types.warps import PixelWarp
@@ -40,23 +40,13 @@ YEARS = range(1900, 3000)
 """Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
 MAX_COUNTED = 99
 
-Id = Annotated[str, Meta(pattern=r"^[0-9a-f]{32}\Z")]
 Text = Annotated[str, Meta(max_length=100_000)]
 Line = Annotated[str, Meta(max_length=1000, pattern=r"^[^\x00-\x1f\x7f-\x9f]*\Z")]
 FileName = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\.[a-z0-9]{1,8}\Z")]
 Count = Annotated[int, Meta(ge=0, le=10**12)]
-Number = Annotated[int, Meta(ge=1, le=999)]
 Year = Annotated[int, Meta(ge=0, le=9999)]
 Millimeters = Annotated[float, Meta(gt=0, le=10_000)]
 _Angle = Annotated[float, Meta(ge=-360, le=360)]
-_Coordinate = Annotated[int, Meta(ge=-100_000, le=100_000)]
-Pixel = tuple[_Coordinate, _Coordinate]
-"""A detection's center x, y in the left image, as its capture's own calibration rectifies it.
-
-A corrected calibration does not change it. `Recalibrated.warp` leads to the current pixel.
-"""
-PixelRef = tuple[Id, Pixel]
-"""A capture and a pixel, by which an event names a fruit."""
 
 
 class StoredFile(msgspec.Struct, frozen=True):
@@ -96,6 +86,11 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
 
     undo: ClassVar[tuple[UndoScope, str] | None] = None
     """Where the event can be undone, and what the message then calls it."""
+
+    @property
+    def undo_label(self) -> str:
+        """What the message calls the event when it is undone."""
+        return "" if self.undo is None else self.undo[1]
 
     @property
     def parent(self) -> str | None:
@@ -496,7 +491,7 @@ class Exclusion(StrEnum):
     """How a pass was excluded."""
 
     RETAKEN = "retaken"
-    """Its photos stay in their scan, so that corrections can follow their fruit to a new pass."""
+    """Its photos stay in their scan, so that caliper sizes can follow their fruit to a new pass."""
     WITHDRAWN = "withdrawn"
     """It was left out of an import, or taken back. Only its files stay."""
 
@@ -586,169 +581,122 @@ class Counted(ScanEvent, frozen=True):
         return f"counted {format_count(self.fruitlets, 'fruitlet')}"
 
 
-class ClusterConfirmed(ScanEvent, frozen=True):
-    """The list is the tag's cluster, and that of the earlier visits. It predates 0.9.0."""
+class ListStored(ScanEvent, frozen=True):
+    """A person edited or confirmed the scan's list. It lapses if one of its views is taken away."""
 
-    undo = UndoScope.FRUITLETS, "the answer"
-    captures: tuple[Id, ...] = ()
-    """The views that the list was made from. If it names none, it is about all earlier ones."""
+    undo = UndoScope.FRUITLETS, "the correction"
+    checked: CheckedList
+    summary: Line
+    """What the person did, such as "fruitlet 3 removed"."""
+    is_unknown: bool = False
+    """Whether it left the scan's outcome unknown, so that a new pass may replace it."""
 
-    def describe(self) -> str:
-        return "cluster confirmed"
+    def __post_init__(self) -> None:
+        for outline in self.checked.outlines:
+            _check_detection(outline.detection)
 
-
-class ListEvent(ScanEvent, frozen=True):
-    """A statement about whether the scan's list is final."""
+    @property
+    def undo_label(self) -> str:
+        return "the correction" if self.checked.confirmation is None else "the confirmation"
 
     @property
     def fact(self) -> str:
-        """A constant name, so that confirming and reopening a list replace each other."""
+        """A constant name, so that a scan's latest list replaces the earlier ones."""
         return "the list"
 
-
-class ConfirmedFruitlet(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A fruitlet that was on the tree according to a confirmed list."""
-
-    number: Number
-    pixels: tuple[PixelRef, ...] = ()
-    """Its detections. It has none if it was hidden, or only measured by hand."""
-
-
-class ListConfirmed(ListEvent, frozen=True):
-    """A person saw these fruitlets on a picture, and said that no others in it are the cluster's.
-
-    It is a repair, and never a count. It lapses once none of its views is used.
-    """
-
-    undo = UndoScope.FRUITLETS, "the confirmation"
-    captures: tuple[Id, ...]
-    """The views that the list was made from."""
-    fruitlets: tuple[ConfirmedFruitlet, ...]
-    is_complete: bool
-    """Whether the cluster has no other fruit, so that any missing fruitlet has fallen."""
-    is_same_cluster: bool | None = None
-    """Whether the `earlier` list is of this cluster, or None if the person did not say."""
-    earlier: tuple[PixelRef, ...] = ()
-    """The detections of the earlier list that the person compared with this one."""
-
     def describe(self) -> str:
-        numbers = ", ".join(str(fruitlet.number) for fruitlet in self.fruitlets)
-        members = numbers or ("bare" if self.is_complete else "none of the fruit")
-        link = {True: "; the same cluster as before", False: "; another cluster than before"}
-        answer = "" if self.is_same_cluster is None else link[self.is_same_cluster]
-        return f"list confirmed: {members}{answer}"
+        return self.summary
 
     def agrees_with(self, other: Event) -> bool:
-        """Compare the fruit and not its numbers, which each crew gives out by itself."""
-        if not isinstance(other, ListConfirmed) or len(self.fruitlets) != len(other.fruitlets):
-            return False
-        if {self.is_same_cluster, other.is_same_cluster} == {True, False}:
-            return False
-        shared = set(self.captures).intersection(other.captures)
-        own, others = (
-            [at for fruitlet in event.fruitlets for at in fruitlet.pixels if at[0] in shared]
-            for event in (self, other)
-        )
-        return set(own) == set(others)
-
-
-class ListReopened(ListEvent, frozen=True):
-    """A confirmed list may be changed again."""
-
-    undo = UndoScope.FRUITLETS, "reopening the list"
-
-    def describe(self) -> str:
-        return "list reopened"
+        return isinstance(other, ListStored) and self.checked.agrees_with(other.checked)
 
 
 class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
     """A statement about one fruitlet of the scan's list."""
 
-    mark: ClassVar[str] = ""
-    """The word that the statement adds to `ListedFruitlet.marks`, if any."""
     number: Number
     seen_at: PixelRef | None = None
-    """A capture and pixel that show the fruitlet. They identify it if its number changes."""
+    """One of the `pixels`, unless it was entered on a caliper sheet."""
+    pixels: Pixels | None = None
+    """The detections of the row that was shown, as in `RowEntry`. None before version 0.10.0."""
+    is_new: bool = False
+    """As in `RowEntry`."""
 
 
-class Added(FruitletEvent, frozen=True, kw_only=True):
-    """The operator added a fruitlet that no view has shown to the cluster's list."""
-
-    undo = UndoScope.FRUITLETS, "the added fruitlet"
-    diameter_mm: Millimeters | None = None
-    """Its size by calipers. Without one, the scan goes on to look for it."""
+class RowEvent(FruitletEvent, frozen=True, kw_only=True):
+    """An entry under a fruitlet's number. A command that changes the number enters it again."""
 
     @property
     def fact(self) -> str:
-        """One name per number, unlike that of a size or an answer, which must not replace it."""
-        return f"the added fruitlet {self.number}"
+        """One name per number, so that a size, an answer and a match replace each other."""
+        return f"fruitlet {self.number}"
+
+    def agrees_with(self, other: Event) -> bool:
+        """Compare the fruit too, as far as both crews had the same photos."""
+        if not isinstance(other, RowEvent) or self.describe() != other.describe():
+            return False
+        pixels = dict(self.pixels or ())
+        return all(pixels.get(view, at_px) == at_px for view, at_px in other.pixels or ())
+
+
+class Added(RowEvent, frozen=True, kw_only=True):
+    """A fruitlet that no view shows was measured with calipers."""
+
+    undo = UndoScope.FRUITLETS, "the added fruitlet"
+    diameter_mm: Millimeters | None = None
+    """None for a hidden one, before version 0.10.0."""
 
     def describe(self) -> str:
         size = "" if self.diameter_mm is None else f", {self.diameter_mm:.2f} mm"
         return f"fruitlet {self.number} added by hand{size}"
 
 
-class Retracted(FruitletEvent, frozen=True, kw_only=True):
-    """The operator removed a fruitlet from the list, which voids earlier statements about it."""
+class Matched(RowEvent, frozen=True, kw_only=True):
+    """A person gave a photographed fruit its number, and said which earlier one it is, if any."""
+
+    undo = UndoScope.FRUITLETS, "the match"
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} identified by hand"
+
+
+class Retracted(RowEvent, frozen=True, kw_only=True):
+    """The entry under a number was taken back, or has moved to another number."""
 
     undo = UndoScope.FRUITLETS, "removing the fruitlet"
 
     def describe(self) -> str:
-        return f"fruitlet {self.number} removed"
+        return f"entry of fruitlet {self.number} removed"
 
 
-class Missing(FruitletEvent, frozen=True, kw_only=True):
-    """A fruitlet has no size, because it has fallen or is hidden."""
+class Missing(RowEvent, frozen=True, kw_only=True):
+    """A fruitlet has no caliper size, because it has fallen or was not found."""
 
     undo = UndoScope.FRUITLETS, "the answer"
     answer: Answer
     is_present: bool = False
-    """Whether the operator saw it on the tree. On a caliper sheet, hidden means not found."""
-
-    @property
-    def fact(self) -> str:
-        """The same name as in `Calipered`, so that an answer and a size replace each other."""
-        return f"fruitlet {self.number}"
+    """Whether it was called hidden on a picture, before version 0.10.0."""
 
     def describe(self) -> str:
         return f"fruitlet {self.number} {self.answer}"
 
 
-class Calipered(FruitletEvent, frozen=True, kw_only=True):
-    """A fruitlet was measured with calipers.
-
-    A size replaces `Missing`, and the reverse. One that was entered for a fruit in a photo stays
-    with that fruit if its number is corrected.
-    """
+class Calipered(RowEvent, frozen=True, kw_only=True):
+    """A fruitlet was measured with calipers."""
 
     undo = UndoScope.FRUITLETS, "the caliper size"
     diameter_mm: Millimeters
     overrides: bool = False
     """Whether it replaces the camera's size. Version 0.5.0 took such sizes only as a check."""
 
-    @property
-    def fact(self) -> str:
-        """The same name as in `Missing`, so that a size and an answer replace each other."""
-        return f"fruitlet {self.number}"
-
     def describe(self) -> str:
         return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
-
-
-class Unphotographed(FruitletEvent, frozen=True, kw_only=True):
-    """A fruitlet that was sized by hand is none of those in the views. It predates 0.9.0."""
-
-    undo = UndoScope.FRUITLETS, "the answer"
-
-    def describe(self) -> str:
-        return f"fruitlet {self.number} is in no photo"
 
 
 class KingChosen(FruitletEvent, frozen=True, kw_only=True):
     """A fruitlet is the cluster's king (central) fruit."""
 
     undo = UndoScope.FRUITLETS, "the king fruit"
-    mark = "king"
 
     @property
     def fact(self) -> str:
@@ -879,117 +827,17 @@ class PhotoNoted(CaptureEvent, frozen=True):
         return f"note: {self.text}"
 
 
-class Outlined(CaptureEvent, frozen=True):
-    """The operator pointed at a fruit. Its outline replaces any earlier one at that place."""
-
-    undo = UndoScope.FRUITLETS, "the added fruitlet"
-    detection: Detection
-    is_span: bool = False
-    """Whether its edges were marked. It then replaces any outline that covers its center."""
-    correction: FileName | None = None
-    """The corrected calibration that it was measured with, or None for the capture's own."""
-    warp: PixelWarp = PixelWarp()
-    """That correction's warp, because `detection` is in its pixels."""
-    is_circle: bool = False
-    """Whether its size replaces those of the other views. Before 0.9.0, a span's joined them."""
-
-    def __post_init__(self) -> None:
-        _check_detection(self.detection)
-
-    def describe(self) -> str:
-        size_mm = self.detection.diameter_mm
-        size = f"{size_mm:.2f} mm" if size_mm else "no size"
-        return f"fruitlet added on the photo, {size}"
-
-
 class Remeasured(CaptureEvent, frozen=True):
     """A manually outlined fruit was measured again with another calibration."""
 
     outline: Id
-    """The entry that holds the `Outlined` event."""
+    """Its `Outline.key`."""
     detection: Detection
     correction: FileName | None = None
-    """As in `Outlined`."""
+    """As in `Outline`."""
 
     def __post_init__(self) -> None:
         _check_detection(self.detection)
-
-
-class DetectionEvent(CaptureEvent, frozen=True):
-    """A statement about the fruit at a pixel, in whichever result is current."""
-
-    at_px: Pixel
-
-
-class TargetChosen(DetectionEvent, frozen=True):
-    """The cluster of the fruit at a pixel is the tag's, on all visits. It predates 0.9.0."""
-
-    undo = UndoScope.WALK, "the target choice"
-
-    @property
-    def fact(self) -> str:
-        """A name without the pixel, so that a capture's latest target choice wins."""
-        return "the target cluster of a photo"
-
-    def describe(self) -> str:
-        return f"the cluster at pixel {self.at_px[0]}, {self.at_px[1]} is the target"
-
-
-class Included(DetectionEvent, frozen=True):
-    """The operator put a detection on the list, even if it was removed before."""
-
-    undo = UndoScope.FRUITLETS, "the added fruitlet"
-
-    def describe(self) -> str:
-        return "fruitlet added on the photo"
-
-
-class Struck(DetectionEvent, frozen=True):
-    """The operator removed a detection from the list."""
-
-    undo = UndoScope.FRUITLETS, "removing the fruitlet"
-    number: Number
-    """The number that it had on the list."""
-
-    def describe(self) -> str:
-        return f"fruitlet {self.number} removed"
-
-
-ViewCorrection = Outlined | Included | Struck | TargetChosen
-"""The statements that change which fruit a view is taken to show."""
-
-
-class Numbered(DetectionEvent, frozen=True):
-    """A detection was assigned a fruitlet number, which links it to those of other views.
-
-    The tracker's numbers are stored once a scan expects no more views, or when the operator first
-    refers to one. From then on, only the operator changes them.
-    """
-
-    undo = UndoScope.FRUITLETS, "the match"
-    tag_id: Count
-    """The cluster whose number it is. The number is void if the capture's tag is corrected."""
-    number: Number
-    is_confirmed: bool = False
-    """Whether the operator gave or checked the number."""
-    scope: NumberScope = NumberScope.LINK
-    """What the confirmation covers. Before version 0.7.0, it always covered the link."""
-
-    @property
-    def fact(self) -> str:
-        """One name per pixel for the operator's numbers, so that the latest one wins.
-
-        The tracker's numbers give "", so they replace no event and cause no conflict.
-        """
-        if not self.is_confirmed:
-            return ""
-        return f"the fruitlet at pixel {self.at_px[0]}, {self.at_px[1]}"
-
-    def describe(self) -> str:
-        """Return the text for a list of corrections, or "" to leave out a tracker's number."""
-        if not self.is_confirmed:
-            return ""
-        return f"fruitlet {self.number} identified by hand"
 
 
 def check_year(day: date) -> None:

@@ -15,7 +15,6 @@ The result does not depend on the order of the entries, or on repetitions. The f
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
 """
 
-import math
 from collections import defaultdict
 from collections.abc import Collection, Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -24,10 +23,8 @@ from functools import lru_cache
 from itertools import chain, groupby
 from operator import attrgetter
 
-import msgspec
-
 from fieldcam._util.text import normalize_name
-from fieldcam.storage.journal import events
+from fieldcam.storage.journal import events, legacy
 from fieldcam.storage.journal.entries import Entry, Statement
 from fieldcam.storage.journal.events import Event
 from fieldcam.storage.journal.season import (
@@ -43,17 +40,14 @@ from fieldcam.storage.journal.season import (
     Visit,
 )
 from fieldcam.types import EntryId, Setting, SprayRecord, Status
+from fieldcam.types.checked_lists import CheckedList
 
 RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
 """The kinds of event that can change a capture's current result."""
 CACHED_CAPTURES = 4096
 """About three blocks' worth."""
-SAME_FRUIT_PX = 8
-"""Another analysis moves a fruitlet's center by less, and two fruitlets are farther apart."""
 
 Statements = tuple[Statement[Event], ...]
-_Claim = Statement[events.Numbered | events.Added]
-"""A statement that gives out a number."""
 _ABOUT_FRUIT = events.FruitletEvent, events.CalipersFinished
 _by_order = attrgetter("entry.order")
 
@@ -85,8 +79,8 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     visit_facts, days = _resolve_visits(starts, pending)
 
     captures, withdrawn = _fold_captures(active_entries, pending, days)
-    void_entries = _find_void_entries(active_entries, captures, withdrawn)
-    clusters = _fold_clusters(captures.values(), pending, days, void_entries)
+    void_entries = _find_void_entries(active_entries, captures, withdrawn, days)
+    clusters = _fold_clusters(captures.values(), withdrawn.values(), pending, days, void_entries)
 
     # Drop the entries and the visits that are no longer active because captures were withdrawn.
     if void_entries:
@@ -333,54 +327,46 @@ def _choose_tag(
 
 
 def _find_void_entries(
-    entries: Iterable[Entry],
+    entries: Sequence[Entry],
     captures: Mapping[EntryId, Capture],
     withdrawn: Mapping[EntryId, Capture],
+    days: Mapping[EntryId, date],
 ) -> set[EntryId]:
     """Return the IDs of the entries that are void because their capture was withdrawn.
 
-    These are the withdrawn captures themselves, the commands about them, and statements about a
-    fruit in one of them. Such a fruit's number may go to another fruit, so a statement about it
-    stays valid only if its author also knew that number from one of the remaining `captures`.
+    These are the withdrawn captures themselves, the commands about them, and the statements about a
+    scan's fruit whose author had no other views of it. A finished caliper sheet stays.
     """
     void = set(withdrawn)
     if not void:
         return void
+    captures_of = defaultdict(list)
+    for capture in *captures.values(), *withdrawn.values():
+        captures_of[capture.tag_id, capture.day].append(capture)
+    sheets = set()
+    for event in chain.from_iterable(entry.events for entry in entries):
+        if isinstance(event, events.CalipersFinished):
+            sheets.add((event.tag_id, days.get(event.visit)))
     for entry in entries:
         first = entry.events[0] if entry.events else None
         if isinstance(first, events.Recalibrated):  # It covers other captures too.
             continue
         if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.WITHDRAWN:
             continue
-        if isinstance(first, events.PassExcluded | events.ListConfirmed):
-            if withdrawn.keys() >= set(first.captures):
-                void.add(entry.id)
+        about: Sequence[EntryId] = ()
+        if isinstance(first, events.PassExcluded | legacy.ListConfirmed):
+            about = first.captures
+        elif isinstance(first, events.ListStored):
+            about = first.checked.views
         elif isinstance(first, events.CaptureEvent):
-            if first.capture in withdrawn:
-                void.add(entry.id)
-        elif isinstance(first, events.FruitletEvent) and first.seen_at is not None:
-            capture_id, _ = first.seen_at
-            if capture_id in withdrawn and not _has_seen_number(entry, first, captures.values()):
-                void.add(entry.id)
+            about = [first.capture]
+        elif isinstance(first, events.FruitletEvent) and first.visit in days:
+            scan = first.tag_id, days[first.visit]
+            if scan not in sheets:
+                about = [view.id for view in captures_of[scan] if entry.has_seen(view.entry)]
+        if about and withdrawn.keys() >= set(about):
+            void.add(entry.id)
     return void
-
-
-def _has_seen_number(
-    entry: Entry, stated: events.FruitletEvent, captures: Iterable[Capture]
-) -> bool:
-    """Return whether the fruitlet number in `stated` was already stored on one of `captures`.
-
-    `entry` holds the event `stated`. The number must have been stored by that entry, or by one that
-    its author knew of.
-    """
-    for capture in captures:
-        for stored in capture.facts.select(events.Numbered):
-            is_same_fruitlet = (
-                stored.event.tag_id == stated.tag_id and stored.event.number == stated.number
-            )
-            if is_same_fruitlet and (stored.entry is entry or entry.has_seen(stored.entry)):
-                return True
-    return False
 
 
 def _find_emptied_visits(
@@ -402,6 +388,7 @@ def _find_emptied_visits(
 
 def _fold_clusters(
     captures: Iterable[Capture],
+    withdrawn: Collection[Capture],
     pending: dict[Hashable, list[Statement[Event]]],
     days: Mapping[EntryId, date],
     void: Container[EntryId],
@@ -410,6 +397,7 @@ def _fold_clusters(
 
     Args:
         captures: The captures that are active. Those without a tag are ignored.
+        withdrawn: The other captures.
         pending: The statements by subject. Those about scans of known visits are removed from it.
         days: The date of each known visit, by ID.
         void: The entries to ignore, as from `_find_void_entries`.
@@ -420,20 +408,30 @@ def _fold_clusters(
             captures_of[capture.tag_id, capture.day].append(capture)
 
     statements_of: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
+    void_lists = {}
     for subject in list(pending):
         event = pending[subject][0].event
-        if isinstance(event, events.ScanEvent) and event.visit in days:
-            active = [
-                statement for statement in pending.pop(subject) if statement.entry.id not in void
-            ]
-            if active:
-                statements_of[event.tag_id, days[event.visit]] += active
+        if not (isinstance(event, events.ScanEvent) and event.visit in days):
+            continue
+        for statement in pending.pop(subject):
+            if statement.entry.id not in void:
+                statements_of[event.tag_id, days[event.visit]].append(statement)
+            elif isinstance(statement.event, events.ListStored):
+                void_lists[event.tag_id, days[event.visit]] = statement.event.checked
 
-    scans: dict[int, list[Scan]] = defaultdict(list)
-    for tag_id, day in sorted({*captures_of, *statements_of}):
-        statements = tuple(sorted(statements_of[tag_id, day], key=_by_order))
-        scans[tag_id].append(_fold_scan(tag_id, day, tuple(captures_of[tag_id, day]), statements))
-    return {tag_id: _fold_cluster(tuple(tag_scans)) for tag_id, tag_scans in scans.items()}
+    scans: dict[int, tuple[Scan, ...]] = defaultdict(tuple)
+    for key in sorted({*captures_of, *statements_of}):
+        tag_id, day = key
+        statements = tuple(sorted(statements_of[key], key=_by_order))
+        scan_captures = tuple(captures_of[key])
+        scan = _fold_scan(
+            tag_id, day, scan_captures, statements, scans[tag_id], void_lists.get(key)
+        )
+        scans[tag_id] += (scan,)
+    return {
+        tag_id: _fold_cluster(tag_scans, tuple(view for view in withdrawn if view.tag_id == tag_id))
+        for tag_id, tag_scans in scans.items()
+    }
 
 
 def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
@@ -449,20 +447,34 @@ def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
 
 @lru_cache(maxsize=CACHED_CAPTURES // 4)
 def _fold_scan(
-    tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
+    tag_id: int,
+    day: date,
+    captures: tuple[Capture, ...],
+    statements: Statements,
+    earlier: tuple[Scan, ...],
+    withdrawn_list: CheckedList | None,
 ) -> Scan:
-    """Build a scan, without the statements from before it was started again or called bare."""
+    """Build a scan, without the statements from before it was started again or called bare.
+
+    `earlier` has the cluster's scans before it, and `withdrawn_list` is as in `Scan`.
+    """
+    standing = {capture.id for capture in captures if not capture.is_discarded}
     restarts = [
         statement.entry for statement in statements if isinstance(statement.event, events.Restarted)
     ]
     current = []
     for statement in statements:
-        if not any(restart.has_seen(statement.entry) for restart in restarts):
-            current.append(_renumber_caliper_size(statement, captures))
+        event = statement.event
+        is_retaken = isinstance(event, events.ListStored) and standing.isdisjoint(
+            event.checked.views
+        )
+        if not (is_retaken or any(restart.has_seen(statement.entry) for restart in restarts)):
+            current.append(_tie_old_statement(statement, captures, earlier))
     facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
     counts = Facts(tuple(current)).select(events.Counted)
     zero_counts = tuple(count.entry for count in counts if count.event.fruitlets == 0)
-    scan = Scan(tag_id, day, captures, facts, zero_counts)
+    corrected = frozenset(view.id for view in captures if _has_old_correction(view, facts))
+    scan = Scan(tag_id, day, captures, facts, zero_counts, corrected, withdrawn_list)
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(
@@ -473,184 +485,34 @@ def _fold_scan(
     return replace(scan, facts=replace(facts, statements=remaining))
 
 
-def _renumber_caliper_size(
-    statement: Statement[Event], captures: Iterable[Capture]
-) -> Statement[Event]:
-    """Return a caliper size under the current number of the fruit that it was entered for.
+def _has_old_correction(capture: Capture, scan_facts: Facts) -> bool:
+    entries = (stated.entry for stated in capture.facts.statements + scan_facts.statements)
+    return any(
+        legacy.is_old_correction(entry.events[0]) and capture.precedes(entry) for entry in entries
+    )
 
-    A size that was entered for a fruit in a photo (`seen_at`) stays with that fruit if its number
-    is corrected later. Any other statement is returned unchanged.
-    """
-    size = statement.event
-    if not isinstance(size, events.Calipered) or size.seen_at is None:
+
+def _tie_old_statement(
+    statement: Statement[Event], captures: Iterable[Capture], earlier: Sequence[Scan]
+) -> Statement[Event]:
+    """Give a statement about a fruitlet its pixels, if it is from before version 0.10.0."""
+    event = statement.event
+    if not isinstance(event, events.FruitletEvent) or event.pixels is not None:
         return statement
-    capture_id, at_px = size.seen_at
-    number = size.number
-    for capture in captures:
-        if capture.id != capture_id:
-            continue
-        for stored in capture.facts.all(events.Numbered):
-            if math.dist(stored.at_px, at_px) < SAME_FRUIT_PX:
-                number = stored.number  # The latest one wins.
-    return Statement(msgspec.structs.replace(size, number=number), statement.entry)
+    numbers = []
+    for capture in chain(*(scan.active for scan in earlier), captures):
+        for stored in capture.facts.select(legacy.Numbered):
+            is_valid = stored.event.is_confirmed or not capture.is_discarded
+            is_known = not stored.entry.is_concurrent(statement.entry)
+            if is_valid and is_known and stored.event.tag_id == event.tag_id:
+                numbers.append(stored.event)
+    is_first = all(event.number not in scan.entries for scan in earlier)
+    return Statement(legacy.tie_to_fruit(event, numbers, is_first), statement.entry)
 
 
 @lru_cache(maxsize=CACHED_CAPTURES // 16)
-def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
-    """Build a cluster from a tag's scans in date order, with its active fruitlet numbers."""
-    numbered = _choose_numbers(scans)
-    numbers = tuple(statement.event for statement in numbered)
-    separated = _resolve_number_conflicts(scans, numbered)
-    by_day = {scan.day: _drop_retracted(scan) for scan in separated}
-    return Cluster(scans[0].tag_id, by_day, numbers)
-
-
-def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
-    """Return the active number assignments in a tag's scans, oldest first.
-
-    Two crews who number a cluster without knowing of each other mean different fruitlets by one
-    number. An entry's numbers are therefore dropped if the other crew's take precedence, and those
-    detections are tracked again. A number that an operator confirmed is always active.
-    """
-    stored: list[Statement[events.Numbered]] = []
-    for scan in scans:
-        for capture in scan.captures:
-            numbered = capture.facts.select(events.Numbered)
-            stored += [statement for statement in numbered if statement.event.tag_id == scan.tag_id]
-
-    operator_entries = [statement.entry for statement in stored if statement.event.is_confirmed]
-    for scan in scans:
-        for kind in events.FruitletEvent, events.ListConfirmed:
-            operator_entries += [statement.entry for statement in scan.facts.select(kind)]
-
-    chosen = _choose_numbering_entries([statement.entry for statement in stored], operator_entries)
-    active = [
-        statement
-        for statement in stored
-        if statement.entry in chosen or statement.event.is_confirmed
-    ]
-    return sorted(active, key=_by_order)
-
-
-def _choose_numbering_entries(
-    numbering_entries: Iterable[Entry], operator_entries: Sequence[Entry]
-) -> list[Entry]:
-    """Return the entries whose numbers are active, of which no two were made concurrently.
-
-    Args:
-        numbering_entries: The entries that stored numbers for a cluster, in the order of their
-            scans and captures. An entry may be repeated.
-        operator_entries: The entries in which an operator confirmed a number or made a statement
-            about a fruitlet. Each relies on the numbers that its author knew of.
-    """
-    chosen: list[Entry] = []
-    for entry in dict.fromkeys(numbering_entries):
-        # Numbers that an operator's statement relies on take precedence over those that none does.
-        is_relied_on = any(other is entry or other.has_seen(entry) for other in operator_entries)
-        if not is_relied_on and any(entry.is_concurrent(other) for other in operator_entries):
-            continue
-        # Otherwise, the numbers of the earlier scan or capture do.
-        if not any(entry.is_concurrent(earlier) for earlier in chosen):
-            chosen.append(entry)
-    return chosen
-
-
-def _resolve_number_conflicts(
-    scans: tuple[Scan, ...], numbered: Sequence[Statement[events.Numbered]]
-) -> tuple[Scan, ...]:
-    """Renumber each fruitlet that was added by hand under a number that another crew had used.
-
-    The new number is above all that were given out before the crews knew of each other, so it does
-    not change later.
-
-    Args:
-        scans: One cluster's scans, which are returned with the renumbered statements.
-        numbered: The cluster's stored numbers that are active.
-    """
-    added_on = {
-        statement: scan.day for scan in scans for statement in scan.facts.select(events.Added)
-    }
-    claims: list[_Claim] = [*numbered, *added_on]
-    new_number = 0  # The last one that was given out here. Numbers start at 1.
-    for added in sorted(added_on, key=_by_order):
-        conflicting = _find_number_conflict(added, numbered, added_on)
-        if conflicting is None:
-            continue
-        # `conflicting` is the other crew's entry with the same number. A claim whose author knew of
-        # both was made after the crews had synced, so it must not affect the new number.
-        given_out = [
-            claim.event.number
-            for claim in claims
-            if not (claim.entry.has_seen(added.entry) and claim.entry.has_seen(conflicting))
-        ]
-        new_number = max(new_number, *given_out) + 1
-        scans = tuple(_renumber_added(scan, added, conflicting, new_number) for scan in scans)
-    return scans
-
-
-def _find_number_conflict(
-    added: Statement[events.Added],
-    numbered: Sequence[Statement[events.Numbered]],
-    added_on: Mapping[Statement[events.Added], date],
-) -> Entry | None:
-    """Return the first entry in which another crew gave out an added fruitlet's number, if any.
-
-    Args:
-        added: The statement that added the fruitlet by hand.
-        numbered: The cluster's stored numbers that are active.
-        added_on: The day of each fruitlet that was added to the cluster by hand.
-    """
-    claims: list[_Claim] = [*numbered]
-    for other, day in added_on.items():
-        # Two crews who add the same number on one day mean one fruitlet. On different days, the
-        # earlier addition keeps the number.
-        if day != added_on[added] and other.entry.order < added.entry.order:
-            claims.append(other)
-    for claim in claims:
-        if claim.event.number == added.event.number and claim.entry.is_concurrent(added.entry):
-            return claim.entry
-    return None
-
-
-def _renumber_added(
-    scan: Scan, added: Statement[events.Added], conflicting: Entry, new_number: int
-) -> Scan:
-    """Return a scan in which the statements about an `added` fruitlet have its `new_number`.
-
-    `conflicting` is the entry in which another crew gave out the same number. A statement with the
-    old number means the added fruitlet only if its author knew of the addition but not of
-    `conflicting`.
-    """
-    statements = []
-    for statement in scan.facts.statements:
-        event = statement.event
-        entry = statement.entry
-        has_old_number = (
-            isinstance(event, events.FruitletEvent) and event.number == added.event.number
-        )
-        has_seen_addition = entry is added.entry or entry.has_seen(added.entry)
-        if has_old_number and has_seen_addition and not entry.has_seen(conflicting):
-            statements.append(Statement(msgspec.structs.replace(event, number=new_number), entry))
-        else:
-            statements.append(statement)
-    return replace(scan, facts=replace(scan.facts, statements=tuple(statements)))
-
-
-def _drop_retracted(scan: Scan) -> Scan:
-    """Return a scan without what was said about a fruitlet before it was removed."""
-    retracted: set[Statement[Event]] = set()
-    for removal in scan.facts.select(events.Retracted):
-        for statement in scan.facts.select(events.FruitletEvent):
-            if statement.event.number == removal.event.number and removal.entry.has_seen(
-                statement.entry
-            ):
-                retracted.add(statement)
-    if not retracted:
-        return scan
-    statements = tuple(
-        statement for statement in scan.facts.statements if statement not in retracted
-    )
-    return replace(scan, facts=replace(scan.facts, statements=statements))
+def _fold_cluster(scans: tuple[Scan, ...], withdrawn: tuple[Capture, ...]) -> Cluster:
+    return Cluster(scans[0].tag_id, {scan.day: scan for scan in scans}, withdrawn)
 
 
 def _resolve_visits(

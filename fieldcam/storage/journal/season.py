@@ -16,7 +16,8 @@ from fieldcam.errors import InputError
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Moment, Statement
-from fieldcam.storage.journal.events import Analyzed, Captured, Event, Numbered
+from fieldcam.storage.journal.events import Analyzed, Captured, Event
+from fieldcam.storage.journal.legacy import is_old_correction
 from fieldcam.types import (
     TAG_SIZE_MM,
     Answer,
@@ -33,6 +34,7 @@ from fieldcam.types import (
     cluster_name,
     is_pause,
 )
+from fieldcam.types.checked_lists import UNTOUCHED, CheckedList
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.warps import PixelWarp
 
@@ -337,6 +339,10 @@ class Scan:
     facts: Facts = Facts()
     zero_counts: tuple[Entry, ...] = ()
     """The entries in which a person counted no fruit, even if a later count corrects them."""
+    corrected_views: frozenset[EntryId] = frozenset()
+    """The captures whose list a person corrected before version 0.10.0."""
+    withdrawn_list: CheckedList | None = None
+    """The last stored list whose views were all withdrawn."""
     left_out: frozenset[EntryId] = frozenset()
     """The views that are not of its current attempt, as chosen by `attempts.py`."""
     contradicting_views: int = 0
@@ -443,29 +449,48 @@ class Scan:
         """
         return [view for view in self.captures if view.pass_key == capture.pass_key]
 
-    @property
-    def confirmation(self) -> events.ListConfirmed | None:
-        """The statement that confirms its list, unless none of the views that it is about is used.
+    @cached_property
+    def stored_list(self) -> Statement[events.ListStored] | None:
+        """The latest list that a person stored, unless one of its views is no longer active.
 
-        Of two crews' statements that agree, the one from the tree says more.
+        Of two crews' lists that agree, a confirmed one says more, and one from the tree most.
         """
-        used = {view.id for view in self.views}
-        stated = reversed(self.facts.all(events.ListConfirmed))
-        current = [event for event in stated if not used.isdisjoint(event.captures)]
-        return max(current, key=lambda event: event.is_complete, default=None)
+
+        def rank(stored: Statement[events.ListStored]) -> int:
+            confirmation = stored.event.checked.confirmation
+            return 0 if confirmation is None else 1 + confirmation.is_complete
+
+        active = {capture.id for capture in self.active}
+        current = []
+        for stored in reversed(self.facts.select(events.ListStored)):
+            lost = set(stored.event.checked.views) - active
+            if not lost or (stored.event.checked.is_bare and lost <= self.left_out):
+                current.append(stored)
+        return max(current, key=rank, default=None)
 
     @property
-    def is_identified(self) -> bool:
-        """Whether the operator said, before version 0.9.0, that the views show the tag's cluster.
+    def checked(self) -> CheckedList:
+        """The value of `stored_list`."""
+        return UNTOUCHED if self.stored_list is None else self.stored_list.event.checked
 
-        That lapses once none of the views that it was about is used.
-        """
-        for confirmation in self.facts.select(events.ClusterConfirmed):
-            named = confirmation.event.captures
-            for view in self.views:
-                if view.precedes(confirmation.entry) and (view.id in named or not named):
-                    return True
-        return False
+    @property
+    def replaced_list(self) -> CheckedList | None:
+        """The corrected list that a later pass or a withdrawal has dropped, until an edit."""
+        stored = self.facts.last(events.ListStored)
+        last = self.withdrawn_list if stored is None else stored.checked
+        if last is None or self.stored_list is not None or last.is_other_cluster:
+            return None
+        set_aside = {view.id for view in self.captures if view not in self.active} - self.left_out
+        return last if (last.rows or last.is_bare) and set_aside.isdisjoint(last.views) else None
+
+    @cached_property
+    def entries(self) -> dict[int, Statement[events.RowEvent]]:
+        """The caliper size, answer or match under each number, oldest first."""
+        return {
+            stated.event.number: stated
+            for stated in self.facts.select(events.RowEvent)
+            if not (isinstance(stated.event, events.Retracted) or is_old_correction(stated.event))
+        }
 
     @property
     def is_analyzing(self) -> bool:
@@ -523,8 +548,8 @@ class Scan:
         return count is not None and bool(count.fruitlets)
 
     def _count_sheet(self) -> int:
-        """Count the fruitlets that the caliper entries show to be on the tree."""
-        is_present = {}
+        """Count the fruitlets that are on the tree by a caliper entry, or were called hidden."""
+        is_present = {row.number: True for row in self.checked.rows if not row.pixels}
         for event in self.facts.all(events.FruitletEvent):
             if isinstance(event, events.Calipered | events.Added):
                 is_present[event.number] = True
@@ -535,13 +560,13 @@ class Scan:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Cluster:
-    """One tag's scans, and the numbers that link their fruitlets."""
+    """One tag's scans."""
 
     tag_id: int
     scans: Mapping[date, Scan]
     """In date order."""
-    numbers: tuple[Numbered, ...] = ()
-    """Oldest first. Of several for one detection, the last wins, and the others are retired."""
+    withdrawn: tuple[Capture, ...] = ()
+    """Its withdrawn captures, in which a caliper sheet may still name its fruit."""
 
     @property
     def captures(self) -> list[Capture]:

@@ -6,7 +6,7 @@ The rules that make them are in `storage/journal/lists.py`.
 """
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, fields, replace
 from datetime import date
@@ -20,33 +20,32 @@ import msgspec
 
 from fieldcam.errors import CorruptResultError, StorageError
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Statement
 from fieldcam.storage.journal.lists import (
     ClusterLists,
-    align_corrections,
-    apply_corrections,
     build_inputs,
     compute_lists,
     list_needed_captures,
-    list_used_numbers,
     select_scans,
 )
 from fieldcam.storage.journal.season import Capture, Cluster, Season
 from fieldcam.storage.store.captures import CACHED_RESULTS, read_pass_part, read_result
 from fieldcam.storage.store.connection import connect_read_only, fetch_rows
 from fieldcam.storage.store.folder import DataFolder, find_database
-from fieldcam.tracking.tracks import Association, ScanInput, SizeRule, View
+from fieldcam.tracking.tracks import Association, ScanInput, SizeRule, View, locate_refs
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
     DataKind,
+    DetectionRef,
     EntryId,
     SavedCapture,
     ScanState,
+    Sighting,
     Status,
     Stop,
     WalkRoute,
 )
+from fieldcam.types.checked_lists import Pixels
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.types.images import PassFrame, SavedPass
 from fieldcam.types.pass_results import FittedView
@@ -122,7 +121,7 @@ class StoredSeason(Season):
     def load_view(self, capture: Capture, is_unaided: bool = False) -> View:
         """Load an analyzed capture, or raise CorruptResultError.
 
-        It has the operator's outlines, removals and choice of the cluster, unless it `is_unaided`.
+        It has the outlines and the removals of its scan's stored list, unless it `is_unaided`.
         """
         assert capture.result is not None
         path = self.folder.objects.path
@@ -134,8 +133,26 @@ class StoredSeason(Season):
             files = tuple(path(result.file.name) for result in of_pass if result)
             result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
         is_kept = capture.overrides_verdict and capture.result.status is Status.RETAKE
-        stated = () if is_unaided else _list_corrections(capture)
-        return _load_view(capture.id, result, stated, capture.correction, is_kept, tag_size_mm)
+        remeasured = tuple(capture.facts.all(events.Remeasured))
+        view = _load_view(capture.id, result, remeasured, capture.correction, is_kept, tag_size_mm)
+        if is_unaided or capture.tag_id is None:
+            return view
+        return _apply_list(view, self.get_scan(capture.tag_id, capture.day).checked)
+
+    def locate_refs(self, refs: Iterable[DetectionRef]) -> Pixels:
+        """Return the pixels under which a statement names some detections."""
+        refs = list(refs)
+        return locate_refs((self.load_view(self.captures[ref.view]) for ref in refs), refs)
+
+    def load_sheet(self, tag_id: int, day: date) -> dict[int, Sighting]:
+        """Return a scan's `caliper_sheet` under the numbers that its list gives the fruit."""
+        if not (sheet := self.get_scan(tag_id, day).caliper_sheet):
+            return sheet
+        listed = self.load_list(tag_id, day)
+        rows = [row for row in listed.fruitlets if row.entry_number in sheet]
+        if not (rows or listed.used):  # A skipped scan has no list.
+            return sheet
+        return {row.number: sheet[row.entry_number] for row in rows if row.entry_number}
 
     def load_scans(self, tag_id: int) -> list[ScanInput]:
         """Load the tracker's input, which is the current attempt of each scan that has begun.
@@ -147,10 +164,9 @@ class StoredSeason(Season):
 
     def _load_views(self, cluster: Cluster) -> dict[EntryId, View]:
         views = {}
-        for scan in select_scans(cluster):
-            for capture in list_needed_captures(scan):
-                with suppress(CorruptResultError):
-                    views[capture.id] = self.load_view(capture)
+        for capture in list_needed_captures(cluster):
+            with suppress(CorruptResultError):
+                views[capture.id] = self.load_view(capture)
         return views
 
     def load_list(self, tag_id: int | None, day: date) -> FruitletList:
@@ -232,7 +248,7 @@ class StoredSeason(Season):
                 self.load_state(tag_id, day),
                 has_photos=bool(scan.captures),
                 is_calipered=scan.is_calipered,
-                is_confirmed=scan.confirmation is not None,
+                is_confirmed=scan.checked.confirmation is not None,
                 is_to_count=tag_id in to_count,
                 counted=None if count is None else count.fruitlets,
             )
@@ -276,31 +292,29 @@ class StoredSeason(Season):
 
 def _may_be_bare(cluster: Cluster) -> bool:
     for scan in cluster.scans.values():
-        is_confirmed_empty = any(
-            not event.fruitlets for event in scan.facts.all(events.ListConfirmed)
-        )
-        if scan.called_bare or scan.facts.last(events.Missing) or is_confirmed_empty:
+        if scan.called_bare or scan.facts.last(events.Missing) or scan.checked.is_bare:
             return True
     return False
 
 
 @lru_cache(maxsize=CACHED_KEYS)
 def _hash_cluster(cluster: Cluster, tag_sizes_mm: tuple[float | None, ...]) -> str:
-    parts: list[object] = [get_code_version(), cluster.tag_id, cluster.numbers, tag_sizes_mm]
-    parts.append(sorted(list_used_numbers(cluster)))
+    parts: list[object] = [get_code_version(), cluster.tag_id, tag_sizes_mm]
+    for capture in list_needed_captures(cluster):
+        parts.append([statement.entry.id for statement in capture.facts.statements])
     for scan in select_scans(cluster):
-        facts = scan.facts, *(capture.facts for capture in list_needed_captures(scan))
-        entry_ids = [statement.entry.id for part in facts for statement in part.statements]
+        entry_ids = [statement.entry.id for statement in scan.facts.statements]
         conclusive_ids = [view.id for view in scan.conclusive if view.result]
         parts += (
             scan.day,
             scan.is_ready,
             len(scan.facts.conflicts),
+            scan.replaced_list is None,
+            scan.stored_list is None,
             entry_ids,
             conclusive_ids,
             [view.id for view in scan.views],
         )
-        parts.append(scan.facts.all(events.FruitletEvent))  # The fold may renumber them.
     return sha256(msgspec.json.encode(parts)).hexdigest()
 
 
@@ -320,29 +334,24 @@ def get_code_version() -> str:
     return sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()
 
 
-def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
-    return tuple(
-        statement
-        for statement in capture.facts.statements
-        if isinstance(statement.event, events.ViewCorrection | events.Remeasured)
-    )
+_apply_list = lru_cache(maxsize=CACHED_RESULTS)(View.with_list)
 
 
 @lru_cache(maxsize=CACHED_RESULTS)
 def _load_view(
     capture: EntryId,
     result: Path | FittedView,
-    corrections: Sequence[Statement[events.Event]],
+    remeasured: Sequence[events.Remeasured],
     recalibrated: events.Recalibrated | None,
     is_kept: bool,
     tag_size_mm: float,
 ) -> View:
     """Load a view. The cache returns the same object again, whose fusion is then cached too."""
-    if corrections:  # A tap must not make the scan's views be fused again.
-        unaided = _load_view(capture, result, (), recalibrated, is_kept, tag_size_mm)
-        return apply_corrections(unaided, align_corrections(corrections, recalibrated))
     if isinstance(result, Path):
         view = View(capture, read_result(result).correct_tag_size(tag_size_mm), is_kept=is_kept)
     else:
         view = replace(View.from_part(capture, result), is_kept=is_kept)
-    return view if recalibrated is None else replace(view, warp=recalibrated.warp)
+    if recalibrated is not None:
+        view = replace(view, warp=recalibrated.warp, correction=recalibrated.calibration.name)
+    current = (event for event in remeasured if event.correction == view.correction)
+    return replace(view, remeasured={event.outline: event.detection for event in current})

@@ -70,7 +70,7 @@ _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
     for day, scan_list in season.load_lists(tag_id).by_day.items():
-        sheet = season.get_scan(tag_id, day).caliper_sheet
+        sheet = season.load_sheet(tag_id, day)
         for row in scan_list.fruitlets:
             by_hand = sheet.get(row.number)
             yield _locate(season, day, tag_id) | {

@@ -11,12 +11,19 @@ from enum import StrEnum
 from functools import partial
 
 from fieldcam.season.commands import CommandOutcome, checks
-from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.checks import ListPhotos
 from fieldcam.types import DetectionRef, Ellipse, EntryId
-from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.checked_lists import Outline
+from fieldcam.types.fruitlet_lists import (
+    Ambiguity,
+    Disagreement,
+    FruitletList,
+    ListedFruitlet,
+    ScanOutcome,
+)
 from fieldcam.types.results import TAP_RADIUS, PointPx, SpanPx, find_tapped, make_unsized
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.text import check as text
@@ -46,6 +53,8 @@ class Control(StrEnum):
 
     CONFIRM = "confirm"
     DENY = "deny"
+    SAME = "same"
+    EARLIER = "earlier"
     HIDDEN = "hidden"
     BARE = "bare"
     ADD = "add"
@@ -182,8 +191,6 @@ class ListCheck:
     def tap(self, point_px: PointPx) -> None:
         """Act on a tap at a pixel of the rectified left image of the view on the screen."""
         step = self._step
-        if self._listed.is_link_in_doubt:
-            return
         if self._listed.is_confirmed:
             self._step = _Question.REOPEN
         elif isinstance(step, _Fitting):
@@ -204,7 +211,7 @@ class ListCheck:
         row = self._listed.find(number)
         if self._step is _Question.WHICH_HIDDEN and row in self._listed.missing:
             self._send(checks.add_hidden, self._shown, number)
-        elif row is not None and not self._listed.is_link_in_doubt:
+        elif row is not None:
             self._step = None if self._step == number else number
 
     def move(self, right: int, down: int) -> None:
@@ -221,7 +228,7 @@ class ListCheck:
             self._step = _Pointing(moved, step.pick)
         elif right:
             self._turn(right)
-        elif not self._listed.is_link_in_doubt:
+        else:
             self._select_next(down)
 
     def place_circle(self, center_px: PointPx, width_px: float) -> None:
@@ -331,7 +338,7 @@ class ListCheck:
 
     def _list_without_size(self, circle: Ellipse) -> None:
         photo = self._photo
-        outline = checks.Outline(photo.id, make_unsized(circle), photo.files.correction)
+        outline = Outline(photo.id, make_unsized(circle), photo.files.correction)
         self._send(checks.add_outline, outline)
 
     def _add_hidden(self) -> None:
@@ -372,7 +379,7 @@ class ListCheck:
             caption=" ".join("●" if other is photo else "○" for other in photos),
             steps=turns if len(photos) > 1 else (),
         )
-        if self._listed.is_link_in_doubt:
+        if step is None and self._listed.is_link_in_doubt:
             return self._show_link_question(view)
         if step is None:
             return self._show_list(view)
@@ -396,20 +403,21 @@ class ListCheck:
         close_ups = Action(Control.CLOSE_UPS, "Close-ups", partial(self._open, _Question.CLOSE_UPS))
         rare = [close_ups] if any(row.is_listed for row in listed.fruitlets) else []
         bare = Action(Control.BARE, "It is bare", partial(self._open, _Question.BARE))
+        reopen = Action(Control.REOPEN, "Reopen", partial(self._send, checks.reopen, self._shown))
         if listed.is_confirmed:
             is_open = not listed.present and listed.outcome is ScanOutcome.UNKNOWN
-            reopen = Action(
-                Control.REOPEN, "Reopen", partial(self._send, checks.reopen, self._shown)
-            )
             return replace(view, others=(bare,) if is_open else (), rare=(*rare, reopen))
 
         label = text.format_confirmation(listed, self._is_at_tree)
         confirm = partial(self._send, checks.confirm_list, self._shown, self._is_at_tree)
         others = [Action(Control.HIDDEN, "One is hidden", self._add_hidden)]
-        if listed.present:
+        if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
+            others = [bare, reopen]
+        elif listed.present and listed.ambiguity is None:
             rare.append(bare)
-        elif not self._is_at_tree:
+        elif listed.present or not self._is_at_tree:
             others.append(bare)
+        others += self._offer_restore()
         point = partial(self._open, _Pointing(self._window[0], None))
         rare.append(Action(Control.MEASURE, "Point at a fruit", point))
         main = (Action(Control.CONFIRM, label, confirm),)
@@ -417,10 +425,19 @@ class ListCheck:
 
     def _show_link_question(self, view: CheckView) -> CheckView:
         assert self.photos is not None
-        answer = partial(self._send, checks.answer_link, self._shown)
-        same = "One cluster"
-        if self._listed.is_complete:
-            same += text.format_falls(self._listed)
+        listed = self._listed
+        shown = self._shown
+        # None of the answers has the key that confirms, which a hurried person would press.
+        same = partial(self._send, checks.mark_same_cluster, shown)
+        wrong = partial(self._send, checks.mark_other_cluster, shown)
+        is_after_bare = listed.ambiguity is Ambiguity.AFTER_BARE
+        answers = [
+            Action(Control.SAME, "Not bare" if is_after_bare else "Same cluster", same),
+            Action(Control.BARE, "It is bare", partial(self._send, checks.call_bare, shown)),
+            Action(Control.DENY, text.format_wrong(shown.day), partial(wrong, shown.day)),
+        ]
+        if (day := listed.compared_with) is not None and not is_after_bare:
+            answers.append(Action(Control.EARLIER, text.format_wrong(day), partial(wrong, day)))
         earlier = sketch_photo(self.photos.earlier, Tone.BUSY)
         if earlier is not None and earlier.shown.result is not None:
             earlier = replace(earlier, window=frame_cluster(earlier.shown, earlier.marks.rings))
@@ -428,17 +445,17 @@ class ListCheck:
         return replace(
             view,
             sketch=replace(view.sketch, window=window),
-            band=Band(Tone.ASK, "? SAME CLUSTER", text.LINK_QUESTION),
+            band=Band(Tone.ASK, "? SAME CLUSTER", text.format_reason(listed)),
             tally="",
             earlier=earlier,
-            main=(
-                Action(Control.DENY, "Two clusters", partial(answer, False)),
-                Action(Control.CONFIRM, same, partial(answer, True)),
-            ),
-            others=(
-                Action(Control.REOPEN, "Reopen", partial(self._send, checks.reopen, self._shown)),
-            ),
+            main=tuple(answers),
+            others=tuple(self._offer_restore()),
         )
+
+    def _offer_restore(self) -> list[Action]:
+        if Disagreement.REPLACED not in self._listed.disagreements:
+            return []
+        return [Action(Control.REOPEN, "Restore", partial(self._send, checks.restore, self._shown))]
 
     def _show_question(self, view: CheckView, question: _Question) -> CheckView:
         assert self.photos is not None
@@ -555,8 +572,7 @@ class ListCheck:
 def _get_rows(photos: ListPhotos) -> Hashable:
     """Return a value that changes with anything that a statement about a list depends on."""
     shown = photos.shown
-    rows = tuple((row.number, row.presence, row.refs) for row in shown.listed.fruitlets)
-    return shown.tag_id, shown.day, shown.listed.is_confirmed, rows
+    return shown.tag_id, shown.day, shown.listed.fingerprint
 
 
 def _clip(point_px: PointPx, window: Window) -> PointPx:

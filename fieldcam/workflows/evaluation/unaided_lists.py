@@ -102,7 +102,7 @@ def load_trial_scans(
         day = unaided.day
         scan = season.get_scan(tag_id, day)
         sightings = get_sightings(calipers, tag_id, day)
-        names = match_entered_sizes(scan.caliper_sheet, sightings)
+        names = match_entered_sizes(season.load_sheet(tag_id, day), sightings)
         known_rows = _find_rows(names, season.load_list(tag_id, day), lists[day]) if names else {}
         trial_scans.append(
             TrialScan(
@@ -111,7 +111,7 @@ def load_trial_scans(
                 lists[day],
                 sightings,
                 known_rows,
-                corrections=_count_corrections(scan),
+                corrections=_count_corrections(season, scan),
                 views=unaided.views,
             )
         )
@@ -134,21 +134,21 @@ def _find_rows(
     return rows
 
 
-def _count_corrections(scan: Scan) -> int:
+def _count_corrections(season: StoredSeason, scan: Scan) -> int:
     """Count the commands that changed a scan's list. A caliper sheet is not a correction."""
-    all_facts = scan.facts, *(capture.facts for capture in scan.active)
-    statements = [statement for facts in all_facts for statement in facts.statements]
-    commands = {statement.entry.id: statement.entry.events[0] for statement in statements}
     count = 0
-    for event in commands.values():
+    for event in (entry.events[0] for entry in season.entries if entry.events):
+        if not isinstance(event, events.ScanEvent):
+            continue
+        if (event.tag_id, season.days.get(event.visit)) != (scan.tag_id, scan.day):
+            continue
         match event:
-            case events.Included() | events.Struck() | events.Outlined() | events.Added():
-                count += 1
-            case events.TargetChosen() | events.ClusterConfirmed() | events.ListConfirmed():
-                count += 1
-            case events.Counted(fruitlets=0):
-                count += 1
-            case events.Numbered(is_confirmed=True):
+            case (
+                events.ListStored()
+                | events.Added()
+                | events.Matched()
+                | events.Counted(fruitlets=0)
+            ):
                 count += 1
             case events.Missing() | events.Calipered():
                 count += not scan.is_calipered

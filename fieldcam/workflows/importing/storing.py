@@ -2,24 +2,18 @@
 
 from collections import Counter
 from collections.abc import Iterable
-from datetime import date, timedelta
+from datetime import date
 
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import CorruptResultError
 from fieldcam.season.commands.counts import enter_count
-from fieldcam.season.commands.scan_progress import locate_detection, store_shown_numbers
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.lists import build_scan_input
-from fieldcam.storage.journal.season import Capture, Scan
+from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.captures import read_result_file, save_file
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
-from fieldcam.tracking.listing import list_fruitlets
-from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import Status
-from fieldcam.types.fruitlet_lists import Ambiguity
 from fieldcam.workflows.importing.candidates import TIME_SEPARATOR, NewPass
 from fieldcam.workflows.importing.requests import ImportedScan
 
@@ -83,21 +77,18 @@ def exclude_pass(store: Store, block: str, new: NewPass) -> None:
 def conclude_scan(
     store: Store, block: str, tag_id: int, day: date, accepts_confirm: bool, is_bare: bool
 ) -> ImportedScan:
-    """Store an imported scan's numbers and a person's answers about it, and return its summary.
+    """Store a person's answers about an imported scan, and return its summary.
 
     `accepts_confirm` keeps the photos that have a warning. `is_bare` applies only if the scan found
     no fruit.
     """
     key = store.ensure_block(events.BlockCreated(block))
     visit = OpenVisit(store, store.ensure_visit(key, day))
-    if numbers := _inherit_numbers(visit.now.season, tag_id, day):
-        store.append(*numbers)
     warned = [
         view for view in visit.now.season.get_scan(tag_id, day).views if view.has_unseen_warning
     ]
     if accepts_confirm and warned:
         store.append(*(events.Kept(view.id) for view in warned))
-    store.transact(store_shown_numbers, visit, tag_id, day)
     if is_bare and visit.now.load_list(tag_id).is_empty:
         enter_count(visit, tag_id, day, 0)
     season = visit.now.season
@@ -130,55 +121,6 @@ def conclude_scan(
         left_out,
         question,
     )
-
-
-def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[events.Numbered]:
-    """Return the events that give a new scan the numbers of a withdrawn one, if others need them.
-
-    Tracking links a scan to the other visits' photos by itself. A caliper sheet has no photo, so
-    only its numbers link it.
-    """
-    cluster = season.get_cluster(tag_id)
-    stated = (
-        event for scan in cluster.scans.values() for event in scan.facts.all(events.FruitletEvent)
-    )
-    orphans = {event.number for event in stated} - {numbered.number for numbered in cluster.numbers}
-    numbered = [
-        capture
-        for capture in season.withdrawn.values()
-        if capture.tag_id == tag_id and capture.result is not None
-        if any(stored.number in orphans for stored in capture.facts.all(events.Numbered))
-    ]
-    scan = season.get_scan(tag_id, day)
-    if not numbered or any(capture.facts.last(events.Numbered) for capture in scan.captures):
-        return []
-    # Those that were first numbered together are the last scan that had the numbers.
-    numbered_by = {capture: capture.facts.select(events.Numbered)[0].entry for capture in numbered}
-    last = numbered[-1]
-    earlier = [
-        capture
-        for capture in numbered
-        if capture.day == last.day and numbered_by[capture] is numbered_by[last]
-    ]
-    try:
-        views = {capture.id: season.load_view(capture) for capture in (*earlier, *scan.views)}
-    except CorruptResultError:
-        return []
-    stored = [number for capture in earlier for number in capture.facts.all(events.Numbered)]
-    before = build_scan_input(Scan(tag_id, day, tuple(earlier)), views, stored)
-    # The new views are tracked as if they were those of the next day.
-    set_aside = season.load_lists(tag_id).set_aside
-    current = tuple(views[view.id] for view in scan.views if view.id not in set_aside)
-    later = ScanInput(day + timedelta(days=1), current)
-    fruitlet_list = list_fruitlets(track_fruitlets([before, later]), later.day)
-    if fruitlet_list.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
-        return []
-    return [
-        events.Numbered(*locate_detection(season, ref), tag_id, row.number)
-        for row in fruitlet_list.fruitlets
-        if row.before is not None and row.number in orphans
-        for ref in row.refs
-    ]
 
 
 def _explain_left_out(season: StoredSeason, capture: Capture) -> str:

@@ -110,9 +110,11 @@ def _withdraw_from_visit(
 ) -> Withdrawal:
     before = store.load_season(block)
     ordered = sorted(captures, key=lambda capture: capture.entry.order)
-    keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
-    store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
-    _undo_orphaned_statements(store, block, day, ordered)
+    for views in group_by_pass(
+        ordered
+    ):  # Each pass has its own entry, so that one can be restored.
+        view_ids = tuple(view.id for view in views)
+        store.append(events.PassExcluded(block, view_ids, events.Exclusion.WITHDRAWN))
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)
     # Version 0.5.0 put an imported tag on the route with an entry of its own.
@@ -123,35 +125,6 @@ def _withdraw_from_visit(
                 if tag_id in emptied:
                     store.append(events.Undone(entry.id))
     return Withdrawal(after.block.label, day, len(captures), corrections)
-
-
-def _undo_orphaned_statements(
-    store: Store, block: str, day: date, withdrawn: Sequence[Capture]
-) -> None:
-    """Undo the sizes and answers of each scan that has lost all its views, except a whole sheet."""
-    season = store.load_season(block)
-    first_views = {capture.tag_id: capture for capture in reversed(withdrawn)}
-    for tag_id, first in first_views.items():
-        if tag_id is None:
-            continue
-        scan = season.get_scan(tag_id, day)
-        if scan.active or scan.is_calipered:
-            continue
-        # Statements that a later one has replaced would otherwise become active again.
-        stated = (
-            correction
-            for correction in season.iter_corrections()
-            if (correction.tag_id, correction.day) == (tag_id, day)
-        )
-        about_fruit = (
-            correction.statement
-            for correction in stated
-            if isinstance(correction.statement.event, events.FruitletEvent)
-        )
-        for key in dict.fromkeys(
-            statement.entry.id for statement in about_fruit if statement.entry.has_seen(first.entry)
-        ):
-            store.append(events.Undone(key))
 
 
 def _count_corrections(season: StoredSeason) -> int:

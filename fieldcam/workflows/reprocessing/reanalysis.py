@@ -15,12 +15,11 @@ from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
 from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.lists import align_corrections
 from fieldcam.storage.journal.season import Capture, group_by_analysis
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
+from fieldcam.tracking.tracks import View, find_refs
 from fieldcam.types import DataKind, Settings, Status
-from fieldcam.types.results import find_detection
 from fieldcam.worker.batch import Pool
 from fieldcam.worker.submission import plan_analysis
 
@@ -185,16 +184,27 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
 
 
 def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyzed) -> bool:
-    """Return whether a result lacks a fruit that the operator struck out, chose or matched.
+    """Return whether a result lacks a fruit that a person has listed, removed or measured.
 
     Raises:
         CorruptResultError: If the result is unreadable.
     """
-    detections = list(season.load_result(result).fruitlets)
-    aligned = align_corrections(capture.facts.statements, capture.correction)
-    detections += (event.detection for event in aligned if isinstance(event, events.Outlined))
-    stated = (event for event in capture.facts.all(events.DetectionEvent) if event.describe())
-    return not all(find_detection(detections, capture.warp.apply(event.at_px)) for event in stated)
+    if capture.tag_id is None:
+        return False
+    scan = season.get_scan(capture.tag_id, capture.day)
+    pixels = list(scan.checked.removed)
+    for row in scan.checked.rows:
+        pixels += row.pixels
+    for statement in scan.entries.values():
+        pixels += statement.event.pixels or ()
+    view = View(
+        capture.id,
+        season.load_result(result),
+        warp=capture.warp,
+        correction=capture.correction_name,
+    )
+    named = [pixel for pixel in pixels if pixel[0] == capture.id]
+    return len(find_refs([view.with_list(scan.checked)], named)) < len(named)
 
 
 @dataclass(frozen=True, slots=True)

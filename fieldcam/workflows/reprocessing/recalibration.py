@@ -27,15 +27,13 @@ from fieldcam.errors import (
 )
 from fieldcam.storage.formats.images import decode_stored
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.fold import fold
-from fieldcam.storage.journal.lists import align_corrections, apply_corrections, list_stale_outlines
 from fieldcam.storage.journal.season import Capture, Visit
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
-from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -43,6 +41,7 @@ from fieldcam.types import (
     ReasonCode,
     SavedCapture,
 )
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx, find_detection
 from fieldcam.types.warps import PixelWarp
 from fieldcam.vision.calibration.formats.readers import load_camera
@@ -336,31 +335,28 @@ def _measure_outlines(
     store: Store, season: StoredSeason, capture: Capture, measure: Measure
 ) -> bool:
     """Measure a capture's outlines of other calibrations again. Return whether all succeeded."""
-    statements = list(capture.facts.statements)
-    stale = list_stale_outlines(statements, capture.correction)
-    if not stale or (result := _load_result(season, capture.result)) is None:
+    if capture.tag_id is None or _load_result(season, capture.result) is None:
         return True
+    outlines = season.get_scan(capture.tag_id, capture.day).checked.outlines
+    view = season.load_view(capture, is_unaided=True)
     saved = season.locate_files(capture)
     is_complete = True
-    for statement in stale:
-        # The operator saw the earlier corrections, one of which may have split a detection.
-        later = set(statements[statements.index(statement) :])
-        known = [s for s in statements if s not in later or isinstance(s.event, events.Remeasured)]
-        view = apply_corrections(
-            View(capture.id, result), align_corrections(known, capture.correction)
-        )
-        detection = _measure_outline(statement.event, capture.warp, saved, view.result, measure)
+    for index, outline in enumerate(outlines):
+        if outline.capture != capture.id or view.find_measured(outline) is not None:
+            continue
+        # The operator saw the earlier outlines, one of which may have split a detection.
+        result = view.with_outlines(outlines[:index]).result
+        detection = _measure_outline(outline, capture.warp, saved, result, measure)
         if detection is None:
             is_complete = False
             continue
-        measured = events.Remeasured(capture.id, statement.entry.id, detection, saved.correction)
-        store.append(measured)
-        statements.append(Statement(measured, statement.entry))
+        store.append(events.Remeasured(capture.id, outline.key, detection, saved.correction))
+        view = replace(view, remeasured={**view.remeasured, outline.key: detection})
     return is_complete
 
 
 def _measure_outline(
-    outlined: events.Outlined,
+    outline: Outline,
     warp: PixelWarp,
     saved: SavedCapture,
     result: AnalysisResult,
@@ -369,12 +365,12 @@ def _measure_outline(
     """Repeat the operator's point, or else measure between the edges of the earlier outline."""
 
     def move(point_px: PointPx) -> PointPx:
-        return warp.apply(outlined.warp.invert(point_px))
+        return warp.apply(outline.warp.invert(point_px))
 
-    old = outlined.detection
+    old = outline.detection
     x, y = old.center_px
     attempts: list[PointPx | SpanPx] = []
-    if not outlined.is_span:
+    if not outline.is_circle:
         # The center itself may be occluded.
         visible_px = np.argwhere(old.mask.window)[:, ::-1] + (old.mask.x0, old.mask.y0)
         distances_px = np.linalg.norm(visible_px - visible_px.mean(axis=0), axis=1)

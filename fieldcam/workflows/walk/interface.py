@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
 from fieldcam.season.commands import CommandOutcome
-from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import EntryId
 from fieldcam.types.results import PointPx, SpanPx

@@ -26,13 +26,13 @@ from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import FieldcamError
 from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.errors import (
     CommandRefusedError,
     ConfirmationRequiredError,
     DateChange,
     DateChangedError,
 )
-from fieldcam.season.commands.fruitlets import Pick
 from fieldcam.season.commands.navigation import (
     check_photo_is_due,
     follow_aim,

@@ -7,11 +7,11 @@ from enum import Enum, auto
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import FieldcamError
-from fieldcam.season.commands.checks import Outline
 from fieldcam.season.commands.errors import Alternative, DateChange
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 

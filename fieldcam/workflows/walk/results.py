@@ -15,15 +15,14 @@ from fieldcam.errors import (
     FieldcamError,
     WorkerStoppedError,
 )
-from fieldcam.season.commands.checks import Outline, add_outline
+from fieldcam.season.commands.checks import Pick, add_outline
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import Pick
-from fieldcam.season.commands.scan_progress import store_final_numbers
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, group_by_analysis
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
@@ -292,7 +291,7 @@ class AnalysisQueue:
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed
     ) -> VerdictReady | AnalysisFailed:
-        """Store the numbers of a capture's scan if they are final, and return the message.
+        """Return the message about a capture, with its scan's next step if that is known.
 
         A scan of another day, or one whose pass is still under way, is left alone. A verdict on the
         current scan gets the scan's next step, once no other view awaits a result.
@@ -302,7 +301,6 @@ class AnalysisQueue:
         is_today = visit.now.season.captures[message.capture.key].day == visit.now.day
         if not is_today or self.is_pass_active(tag_id):
             return message
-        visit.store.transact(store_final_numbers, visit, tag_id)
         is_current = tag_id == visit.now.tag_id
         if isinstance(message, AnalysisFailed) or not is_current or tag_id in self._views:
             return message

@@ -10,7 +10,7 @@ from support.exchange import send_all
 from support.factories.clusters import later, made_scan, ring
 from support.factories.results import encoded
 from support.requests import Request, apply, do, on, on_list, one_more
-from support.scans import TAG_ID, add_views, finish
+from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
@@ -35,8 +35,8 @@ def made(tmp_path: Path) -> Iterator[StoredWalk]:
 @pytest.fixture
 def visit(made: StoredWalk) -> OpenVisit:
     """A second visit, whose finished scan lists five fruitlets."""
-    finish(add_views(made, 0, ring()[:5]))
-    second = finish(add_views(made, 4, later(ring()[:5])))
+    add_views(made, 0, ring()[:5])
+    second = add_views(made, 4, later(ring()[:5]))
     apply(second, do(go_to, TAG_ID))
     return second
 
@@ -114,8 +114,8 @@ def test_a_count_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
 def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
     made: StoredWalk,
 ) -> None:
-    finish(add_views(made, 0, ring()))
-    visit = finish(add_views(made, 4, later(ring(without=4))))
+    add_views(made, 0, ring())
+    visit = add_views(made, 4, later(ring(without=4)))
     apply(visit, do(go_to, TAG_ID))
     for number in range(6, 0, -1):
         assert read_count(visit) is None
@@ -186,7 +186,7 @@ def test_a_new_count_is_not_compared_with_discarded_views(
 ) -> None:
     apply(visit, count(6))
     made.discard(*(capture.id for capture in visit.now.visit.captures))
-    finish(add_views(made, 4, later(ring()), 10, 45, -25))
+    add_views(made, 4, later(ring()), 10, 45, -25)
     apply(visit, count(6))
     assert read_count(visit) == (6, 6)
 
@@ -207,6 +207,6 @@ def test_a_count_is_compared_with_the_unrepaired_list_of_a_new_analysis(
 
 
 def test_nothing_is_to_be_counted_on_the_second_day_of_a_first_visit(made: StoredWalk) -> None:
-    finish(add_views(made, 0, ring(), 0))
+    add_views(made, 0, ring(), 0)
     chosen = [made.season.choose_clusters_to_count(FIRST_DAY + timedelta(k)) for k in (1, 3)]
     assert chosen == [set(), {TAG_ID}]

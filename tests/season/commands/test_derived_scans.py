@@ -17,14 +17,14 @@ from support.factories.clusters import Pose, Sphere, later, made_view, ring, zig
 from support.factories.results import encoded
 from support.outcomes import read_counted
 from support.requests import apply, do, on, one_more
-from support.scans import TAG_ID, add_views, finish
+from support.scans import TAG_ID, add_views
 from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to, skip_cluster
-from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.fold import fold
@@ -100,7 +100,7 @@ def revisit(history: Sequence[Attempt]) -> Iterator[StoredWalk]:
     """Yield a block whose cluster was measured once, and has these attempts on its second visit."""
     with TemporaryDirectory() as folder, small_store(Path(folder)) as store:
         walk = StoredWalk(store)
-        finish(add_views(walk, 0, ring()))
+        add_views(walk, 0, ring())
         walk.visit(DAY)
         for attempt in history:
             store_attempt(walk, attempt)
@@ -111,7 +111,6 @@ def walk_on(walk: StoredWalk) -> None:
     visit = OpenVisit(walk.store, walk.visit(DAY))
     for tag_id in TAG_ID, 12:
         apply(visit, do(go_to, tag_id))
-    store_shown_numbers(visit, TAG_ID, visit.now.day)
 
 
 def read(walk: StoredWalk) -> dict[date, tuple[str, list[Row]]]:
@@ -154,18 +153,6 @@ def test_move_folds_the_season_once(monkeypatch: pytest.MonkeyPatch) -> None:
         walk.store.transact(go_to, visit, TAG_ID)
         assert visit.now.tag_id == TAG_ID
         assert counted_fold.call_count == 1
-
-
-def test_walking_on_does_not_renumber_an_earlier_unknown_scan(tmp_path: Path) -> None:
-    with small_store(tmp_path) as store:
-        walk = StoredWalk(store)
-        store_attempt(walk, Attempt("other", "glance"), day=0)
-        store_attempt(walk, Attempt("all"))
-        before = read(walk)
-        walk_on(walk)
-        assert read(walk) == before
-    numbers = [[row[0] for row in rows] for _, rows in before.values()]
-    assert numbers == [[7, 8, 9, 10], [1, 2, 3, 4, 5, 6]]
 
 
 @FEW_EXAMPLES

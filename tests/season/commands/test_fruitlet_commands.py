@@ -12,22 +12,27 @@ from support.factories.results import encoded
 from support.requests import (
     CONFIRM,
     Request,
-    answer_as_0_8,
+    answer_on_sheet,
     apply,
     do,
     keep_hidden,
     on,
+    on_list,
     one_more,
     pick,
 )
-from support.scans import TAG_ID, add_views, finish
+from support.scans import TAG_ID, add_views
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.checks import (
+    Pick,
+    mark_same_cluster,
+    remove,
+)
 from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.season.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
+from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
@@ -52,7 +57,7 @@ def first(made: StoredWalk) -> OpenVisit:
 @pytest.fixture
 def second(made: StoredWalk) -> OpenVisit:
     """An open scan of six fruitlets that were all there on the visit before."""
-    finish(add_views(made, 0, ring()))
+    add_views(made, 0, ring())
     return add_views(made, 4, later(ring()), 0)
 
 
@@ -117,7 +122,6 @@ def test_changing_an_earlier_visits_confirmed_number_needs_confirmation(
 ) -> None:
     first = add_views(made, 0, ring())
     apply(first, on(1, enter_size, 1, None))
-    finish(first)
     second = add_views(made, 4, later(ring()), 0)
     apply(second, on(3, enter_size, 8, None))  # Nobody has confirmed that one.
     before = get_sizes(first)
@@ -129,10 +133,9 @@ def test_changing_an_earlier_visits_confirmed_number_needs_confirmation(
 
 
 def test_changing_a_later_visits_confirmed_number_needs_confirmation(made: StoredWalk) -> None:
-    first = finish(add_views(made, 0, ring()))
+    first = add_views(made, 0, ring())
     second = add_views(made, 4, later(ring()), 0)
     apply(second, on(1, enter_size, 1, None))
-    finish(second)
     before = get_sizes(second)
     with pytest.raises(ConfirmationRequiredError):
         apply(first, on(2, enter_size, 1, None, tag_id=TAG_ID))
@@ -175,7 +178,7 @@ def test_invalid_commands_store_nothing(first: OpenVisit, request_: Request) -> 
 
 @pytest.mark.integration
 def test_match_swaps_two_fruitlets_until_it_is_undone(second: OpenVisit) -> None:
-    before = get_sizes(finish(second))
+    before = get_sizes(second)
     apply(second, do(go_to, TAG_ID))
     assert apply(second, on(1, match, 2)) == "Matched by hand."
     assert get_sizes(second) == before | {1: before[2], 2: before[1]}
@@ -196,7 +199,7 @@ def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
     made: StoredWalk, second: OpenVisit
 ) -> None:
     made.accept(second.id, 12)
-    before = finish(second).now.load_list(TAG_ID)
+    before = second.now.load_list(TAG_ID)
     for request in (
         do(go_to, TAG_ID),
         on(1, match, 2),
@@ -238,7 +241,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     made: StoredWalk, answer: Answer | None, on_tree: int
 ) -> None:
     """Only without an answer is the new fruitlet taken to be the lost one."""
-    finish(add_views(made, 0, ring()[:5]))
+    add_views(made, 0, ring()[:5])
     visit = OpenVisit(made.store, made.visit(4))
     result = made_view(
         "", [*later(ring(without=1)[:4]), replace(ring()[5], diameter_mm=5.0)]
@@ -247,7 +250,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     result = replace(result, tag=replace(result.tag, id=TAG_ID), window=None)
     made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
     if answer is not None:
-        apply(visit, on(3, answer_as_0_8, answer))
+        apply(visit, on(3, answer_on_sheet, answer))
     apply(visit, do(finish_scan))
     present = [each for each in get_forecast_input(visit) if each[-1] is not Presence.FALLEN]
     listed = visit.now.load_list(TAG_ID)
@@ -266,7 +269,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
 def test_repeated_answer_changes_nothing_more(
     made: StoredWalk, command: Callable[..., str], arguments: list[object]
 ) -> None:
-    finish(add_views(made, 0, ring()))
+    add_views(made, 0, ring())
     visit = add_views(made, 4, later(ring()[:4]), 0)
     check_repeat(visit, do(command, pick(visit, 6), *arguments))
 
@@ -284,7 +287,7 @@ def test_repeated_correction_changes_nothing_more(
 def test_repeated_key_on_a_first_visit_changes_nothing_more(first: OpenVisit) -> None:
     check_repeat(first, do(remove, pick(first, 2)))
     assert get_sizes(first) == {1: 9, 3: 7.5}
-    new = Pick.of_new(first.now.season, TAG_ID, FIRST_DAY, first.now.load_list(TAG_ID))
+    new = Pick(TAG_ID, FIRST_DAY, first.now.load_list(TAG_ID).next_number)
     check_repeat(first, do(add_by_hand, new, 8.0))
 
 
@@ -321,10 +324,13 @@ def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second:
 def test_ambiguous_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
     made: StoredWalk,
 ) -> None:
-    finish(add_views(made, 0, ring()))
+    add_views(made, 0, ring())
     other = zigzag()
-    visit = finish(add_views(made, 4, other))
+    visit = add_views(made, 4, other)
     assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+    with pytest.raises(CommandRefusedError):
+        apply(visit, CONFIRM)
+    apply(visit, on_list(mark_same_cluster))
     apply(visit, CONFIRM)
     assert visit.now.load_list(TAG_ID).count(Presence.SIZED) == 4
     with pytest.raises(CommandRefusedError):

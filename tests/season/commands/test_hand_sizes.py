@@ -10,8 +10,8 @@ from support.exchange import send_all
 from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import CONFIRM, answer_as_0_8, apply, do, keep_hidden, on, one_more
-from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
+from support.requests import CONFIRM, answer_on_sheet, apply, do, keep_hidden, on, one_more
+from support.scans import TAG_ID, add_views, get_numbers_by_id
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
 from fieldcam.growth.warnings import WarningCode
@@ -41,7 +41,7 @@ def made(tmp_path: Path) -> Iterator[StoredWalk]:
 
 
 def scan(made: StoredWalk, day: int, spheres: list[Sphere], *orbits_deg: float) -> OpenVisit:
-    visit = finish(add_views(made, day, spheres, *orbits_deg))
+    visit = add_views(made, day, spheres, *orbits_deg)
     apply(visit, do(go_to, TAG_ID))
     return visit
 
@@ -160,7 +160,7 @@ def test_size_by_hand_stays_with_its_fruit_through_retakes(
     apply(visit, do(enter_caliper, 10.5, 6) if is_on_sheet else on(6, enter_size, 6, 10.5))
     for pass_id in (2, 3):
         apply(visit, do(retake))
-        apply(finish(circle(made, 4, spheres, pass_id)), do(go_to, TAG_ID))
+        apply(circle(made, 4, spheres, pass_id), do(go_to, TAG_ID))
         assert get_hand_sizes(visit) == {0: 10.5} and len(read_counted(visit)) == 6
         assert get_numbers_by_id(visit)[0] == 6
     apply(visit, on(6, enter_size, 2, None), confirmed=True)
@@ -175,7 +175,7 @@ def test_size_by_hand_is_asked_about_if_the_retake_does_not_show_its_fruit(
     visit = circle(made, 0, spheres, 1)
     apply(visit, on(6, enter_size, 6, 10.5))
     apply(visit, do(retake))
-    finish(circle(made, 0, spheres[1:], 2))
+    circle(made, 0, spheres[1:], 2)
     assert get_hand_sizes(visit) == {None: 10.5} and visit.now.load_list(TAG_ID).needs_check
 
 
@@ -241,7 +241,7 @@ def test_not_found_on_a_caliper_sheet_is_not_still_there(made: StoredWalk) -> No
 def test_fall_of_a_fruitlet_that_was_only_added_counts(made: StoredWalk) -> None:
     visit = scan(made, 0, ring())
     apply(visit, one_more())
-    apply(visit, on(7, answer_as_0_8, Answer.FALLEN))
+    apply(visit, on(7, answer_on_sheet, Answer.FALLEN))
     assert read_counted(visit)[7] == (Presence.FALLEN, None)
 
 
@@ -255,7 +255,7 @@ def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
 
 
 @pytest.mark.integration
-def test_fruitlet_added_by_another_crew_does_not_take_over_a_number(
+def test_fruitlet_added_by_another_crew_keeps_its_number_and_its_own_row(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     apply(scan(made, 0, ring()), on(1, mark_king))
@@ -266,13 +266,13 @@ def test_fruitlet_added_by_another_crew_does_not_take_over_a_number(
         send_all(store, made.store)
     visit = OpenVisit(made.store, made.visit(4))
     counted = read_counted(visit)
-    assert (counted[7], counted[1][1]) == ((SIZED, 11.6), None)
-    assert counted[6][1] not in (None, 11.5, 11.6)
+    assert (counted[6], counted[1][1]) == ((SIZED, 11.6), None)
+    assert counted[7][1] not in (None, 11.5, 11.6)
     apply(visit, do(go_to, TAG_ID))
     apply(visit, one_more(5.5))
     assert read_counted(visit) == counted | {8: (SIZED, 5.5)}
-    apply(visit, on(7, match, 1))
-    assert (read_counted(visit)[1], 7 in read_counted(visit)) == ((SIZED, 11.6), False)
+    apply(visit, on(6, match, 1))
+    assert (read_counted(visit)[1], len(read_counted(visit))) == ((SIZED, 11.6), 7)
 
 
 @pytest.mark.integration
@@ -297,8 +297,8 @@ def test_size_from_a_wrong_cluster_does_not_go_to_the_right_one(made: StoredWalk
     number = next(each for each in visit.now.load_list(TAG_ID).fruitlets if each.refs).number
     apply(visit, on(number, enter_size, number, 14.1))
     apply(visit, do(retake))
-    finish(circle(made, 4, later(ring()), 2))
-    assert get_hand_sizes(visit) == {}
+    circle(made, 4, later(ring()), 2)
+    assert get_hand_sizes(visit) == {} and visit.now.load_list(TAG_ID).needs_check
 
 
 @pytest.mark.integration
@@ -307,7 +307,7 @@ def test_sheet_does_not_guess_between_two_fruitlets_without_a_size(made: StoredW
     for size_mm in (10.5, 6.0, 7.5, 9.0):
         apply(visit, do(enter_caliper, size_mm))
     apply(visit, do(finish_calipers))
-    finish(circle(made, 0, ring((None, None, 7.5, 9.0)), 1))
+    circle(made, 0, ring((None, None, 7.5, 9.0)), 1)
     listed = visit.now.load_list(TAG_ID)
     assert not any(e.refs and e.source is SizeSource.CALIPERS for e in listed.fruitlets)
     assert sum(each.may_be is not None for each in listed.fruitlets) == 2

@@ -8,16 +8,17 @@ import pytest
 from support.factories.clusters import Pose, later, made_view, ring
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import answer_as_0_8, apply, do, on
-from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
+from support.requests import answer_on_sheet, apply, do, on
+from support.scans import TAG_ID, add_views, get_numbers_by_id
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import Outline, add_outline, remove
+from fieldcam.season.commands.checks import add_outline, remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.types import Answer, Detection, Flag, Presence, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import Answer, Detection, Flag, Reason, ReasonCode, Status, Verdict
+from fieldcam.types.checked_lists import Outline
 
 MISSED = 5
 
@@ -43,11 +44,11 @@ def point_in_last_photo(visit: OpenVisit, orbit_deg: float) -> None:
 def test_struck_fruit_stays_struck_in_further_views(made: StoredWalk, day: int) -> None:
     spheres = ring()
     if day:
-        finish(add_views(made, 0, ring(without=MISSED)))
+        add_views(made, 0, ring(without=MISSED))
         spheres = later(spheres)
     visit = add_views(made, day, spheres, 0)
     apply(visit, on(get_numbers_by_id(visit)[MISSED], remove))
-    finish(add_views(made, day, spheres, 35, -35))
+    add_views(made, day, spheres, 35, -35)
     assert len(read_counted(visit)) == 5
     assert MISSED not in get_numbers_by_id(visit)
 
@@ -60,21 +61,23 @@ def test_fruit_cannot_be_pointed_at_in_a_blurred_photo(made: StoredWalk) -> None
     made.store.save_result(key, encoded(replace(result, verdict=blurred)), 1.0)
     with pytest.raises(CommandRefusedError):
         point_in_last_photo(visit, 20)
-    assert len(read_counted(finish(visit))) == 5
+    assert len(read_counted(visit)) == 5
 
 
-def test_fruit_that_was_pointed_at_outlasts_a_retake_of_its_photo(made: StoredWalk) -> None:
+def test_retake_starts_a_new_list_and_says_so_and_can_be_undone(made: StoredWalk) -> None:
     visit = add_views(made, 0, ring(without=MISSED), 0, 35)
     point_in_last_photo(visit, 35)
-    apply(visit, do(retake))
-    assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
+    assert "Dropped its corrections" in apply(visit, do(retake))
+    assert len(read_counted(visit)) == 5
+    apply(visit, do(undo_in_cluster, TAG_ID))
+    assert len(read_counted(visit)) == 6
 
 
 def test_undoing_an_old_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> None:
-    finish(add_views(made, 0, ring()))
+    add_views(made, 0, ring())
     spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
     visit = add_views(made, 4, spheres)
-    apply(visit, on(None, answer_as_0_8, Answer.HIDDEN))
+    apply(visit, on(None, answer_on_sheet, Answer.HIDDEN))
     assert not visit.now.load_list(TAG_ID).unsettled
     apply(visit, do(undo_in_cluster, TAG_ID))
     assert len(visit.now.load_list(TAG_ID).unsettled) == 1
@@ -82,7 +85,7 @@ def test_undoing_an_old_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> 
 
 @pytest.mark.integration
 def test_strike_is_undone_on_the_cluster_screen(made: StoredWalk) -> None:
-    visit = finish(add_views(made, 0, ring()))
+    visit = add_views(made, 0, ring())
     before = read_counted(visit)
     apply(visit, on(2, remove, tag_id=TAG_ID))
     apply(visit, do(undo_in_cluster, TAG_ID))

@@ -6,15 +6,17 @@ from pathlib import Path
 
 import pytest
 from support.factories.clusters import Sphere, later, ring, zigzag
-from support.requests import CONFIRM, apply, do, on, on_list
-from support.scans import TAG_ID, add_views, finish
+from support.requests import apply, do, on, on_list
+from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.season.commands.checks import answer_link
+from fieldcam.season.commands.checks import (
+    mark_same_cluster,
+)
 from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
@@ -35,7 +37,7 @@ def made(tmp_path: Path) -> Iterator[StoredWalk]:
 
 
 def scan(made: StoredWalk, day: int, spheres: Sequence[Sphere]) -> OpenVisit:
-    visit = finish(add_views(made, day, spheres, day / 10, 35, -35))
+    visit = add_views(made, day, spheres, day / 10, 35, -35)
     apply(visit, do(go_to, TAG_ID))
     return visit
 
@@ -82,8 +84,7 @@ def test_undoing_a_match_does_not_vouch_for_the_cluster(made: StoredWalk) -> Non
     apply(visit, on(matched.number, match, 0))
     assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     assert not any(list_rates(visit))
-    apply(visit, CONFIRM)
-    apply(visit, on_list(answer_link, True))
+    apply(visit, on_list(mark_same_cluster))
     assert visit.now.load_list(TAG_ID).ambiguity is None
 
 

@@ -16,7 +16,7 @@ from support.requests import (
     on,
     one_more,
 )
-from support.scans import TAG_ID, add_views, finish
+from support.scans import TAG_ID, add_views
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
@@ -124,7 +124,7 @@ def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
 
 @pytest.mark.integration
 def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
-    finish(add_views(made, 0, ring()))
+    add_views(made, 0, ring())
     visit = add_views(made, 4, later(ring(without=2)))
     apply(visit, on(4, keep_hidden))
     apply(visit, one_more(7.0))
@@ -136,15 +136,6 @@ def test_starting_again_discards_photos_and_statements_until_undone(made: Stored
     assert list(read_list(visit.now.load_list(TAG_ID)).values()) == [(Presence.NOT_SEEN, None)] * 6
     apply(visit, do(undo_last))
     assert read_counted(visit) == before != {}
-
-
-def test_confirmation_goes_with_the_views_that_it_was_about(made: StoredWalk) -> None:
-    visit = add_views(made, 0, ring(), 0)
-    made.store.append(events.ClusterConfirmed(visit.id, TAG_ID))
-    assert visit.now.season.get_scan(TAG_ID, visit.now.day).is_identified
-    apply(visit, do(retake))
-    add_views(made, 0, ring(), 20)
-    assert not visit.now.season.get_scan(TAG_ID, visit.now.day).is_identified
 
 
 def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None:
@@ -174,12 +165,9 @@ def test_size_by_hand_does_not_stay_with_the_wrong_tag(walk: SteppedWalk) -> Non
     assert walk.state.season.load_list(TAG_ID, walk.state.day).fruitlets == ()
 
 
-@pytest.mark.parametrize("is_finished", [False, True])
-def test_undo_does_not_take_an_import_apart(made: StoredWalk, is_finished: bool) -> None:
+def test_undo_does_not_take_an_import_apart(made: StoredWalk) -> None:
     made.store.operator = IMPORT_OPERATOR
     visit = add_views(made, 0, ring())
-    if is_finished:
-        finish(visit)
     made.store.operator = "Ann"
     with pytest.raises(CommandRefusedError):
         apply(visit, do(undo_last))

@@ -21,7 +21,7 @@ from support.requests import (
     on,
     on_list,
 )
-from support.scans import TAG_ID, add_views, finish
+from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.live import open_walk_harness
 from support.walks.stored import StoredWalk, raw_pair, small_store
@@ -31,7 +31,7 @@ from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.report.growth_text import format_reason
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import answer_link, confirm_list
+from fieldcam.season.commands.checks import mark_same_cluster
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.scan_progress import finish_scan
@@ -52,7 +52,7 @@ CLUSTER = tuple(Fruit(tuple(RING[k]), size_mm, 0.7) for k, size_mm in enumerate(
 def walk(tmp_path: Path) -> Iterator[OrchardWalk]:
     """A second visit, four days after the cluster was measured."""
     with open_walk_harness(tmp_path, 4) as harness:
-        finish(add_views(harness.made, 0, ring(SIZES_MM), 0))
+        add_views(harness.made, 0, ring(SIZES_MM), 0)
         started = OrchardWalk(harness, {})
         started.plug(True)
         started.send(START_PREVIEW)
@@ -112,11 +112,10 @@ def test_failed_analysis_leaves_the_cluster_to_do(walk: OrchardWalk) -> None:
 def test_doubted_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     walk.send(do(finish_scan))
-    third = finish(add_views(walk.harness.made, 5, later(ring(SIZES_MM))))
+    third = add_views(walk.harness.made, 5, later(ring(SIZES_MM)))
     rates = [row.rate_mm_per_day for row in third.now.load_list(TAG_ID).fruitlets]
     assert rates == pytest.approx([0.9 / 5] * 4)
-    walk.send(on_list(confirm_list, True, tag_id=TAG_ID))
-    walk.send(on_list(answer_link, True, tag_id=TAG_ID))
+    walk.send(on_list(mark_same_cluster, tag_id=TAG_ID))
     assert open_visit(walk).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
 
 
@@ -135,10 +134,9 @@ def test_count_of_zero_says_bare_until_fruit_is_seen(
     apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), confirmed=True)
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 4
     assert open_visit(walk, 8).now.route.get_state(TAG_ID) is ScanState.BARE
-    third = finish(add_views(walk.harness.made, 8, later(ring(SIZES_MM))))
+    third = add_views(walk.harness.made, 8, later(ring(SIZES_MM)))
     assert third.now.route.get_state(TAG_ID).is_due  # The fruit may be a neighbor's.
-    apply(third, on_list(confirm_list, True, tag_id=TAG_ID))
-    apply(third, on_list(answer_link, True, tag_id=TAG_ID))
+    apply(third, on_list(mark_same_cluster, tag_id=TAG_ID))
     assert open_visit(walk, 8).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
     assert open_visit(walk, 12).now.route.get_state(TAG_ID) is ScanState.TODO
 
@@ -227,8 +225,7 @@ def test_only_a_majority_settles_mixed_views(
         add_views(made, 0, ring(), *angles_deg)
         visit = add_views(made, 0, other, 50)
         assert visit.now.load_list(TAG_ID).ambiguity is not None
-        assert bool(read_counted(visit)) == bool(read_counted(finish(visit))) == is_measured
-        assert bool(made.season.get_cluster(TAG_ID).numbers) == is_measured
+        assert bool(read_counted(visit)) == is_measured
 
 
 def shoot(walk: OrchardWalk, fruit: tuple[Fruit, ...]) -> None:
@@ -265,15 +262,15 @@ def test_count_after_a_new_loop_does_not_revive_what_was_called_bare(walk: Orcha
     apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), confirmed=True)
     walk.send(do(retake))
     circle(walk, CLUSTER)
-    before = read_counted(open_visit(walk))
+    assert walk.state.fruitlets.needs_check and not read_counted(open_visit(walk))
     walk.send(do(enter_count, TAG_ID, walk.state.day, 4))
-    assert read_counted(open_visit(walk)) == before != {}
+    assert [state for state, _ in read_counted(open_visit(walk)).values()] == [Presence.SIZED] * 4
     assert walk.state.fruitlets.ambiguity is None
 
 
 def test_counted_fruit_ends_bare(walk: OrchardWalk) -> None:
     walk.send(do(enter_count, TAG_ID, walk.state.day, 0))
-    third = finish(add_views(walk.harness.made, 8, []))
+    third = add_views(walk.harness.made, 8, [])
     assert third.now.route.get_state(TAG_ID) is ScanState.BARE
     apply(third, do(enter_count, TAG_ID, third.now.day, 4))
     for day in (8, 12):
@@ -298,7 +295,7 @@ def test_old_answer_of_fallen_for_every_row_says_bare_despite_a_doubt(walk: Orch
 def test_empty_first_scan_stays_a_question_if_the_cluster_is_bare_later(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
-        first, second = (finish(add_views(made, day, [])) for day in (0, 4))
+        first, second = (add_views(made, day, []) for day in (0, 4))
         apply(second, do(enter_count, TAG_ID, second.now.day, 0))
         block = build_block_record("North", {TAG_ID: made.season.load_lists(TAG_ID).all_by_day})
         assert block.empty_scans == {(TAG_ID, first.now.day)}

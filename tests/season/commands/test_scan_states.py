@@ -7,8 +7,8 @@ import pytest
 from support.exchange import send_all
 from support.factories.clusters import Sphere, later, ring, zigzag
 from support.outcomes import read_counted, read_list
-from support.requests import START_PREVIEW, answer_as_0_8, apply, do, on
-from support.scans import TAG_ID, add_views, finish
+from support.requests import START_PREVIEW, answer_on_sheet, apply, do, on
+from support.scans import TAG_ID, add_views
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, raw_pair, small_store
@@ -29,7 +29,7 @@ SHEET_MM = (11.5, 10.5, 10.0, 11.0, 9.0, 9.5)
 def made(tmp_path: Path) -> Iterator[StoredWalk]:
     with small_store(tmp_path) as store:
         walk = StoredWalk(store)
-        finish(add_views(walk, 0, ring()))
+        add_views(walk, 0, ring())
         yield walk
 
 
@@ -58,7 +58,7 @@ def test_skip_leaves_out_a_finished_scan_until_it_is_undone(
     made: StoredWalk, by_camera: bool
 ) -> None:
     if by_camera:
-        finish(add_views(made, 4, later(ring())))
+        add_views(made, 4, later(ring()))
     else:
         enter_sheet(go_back(made))
     visit = go_back(made)
@@ -72,7 +72,7 @@ def test_skip_leaves_out_a_finished_scan_until_it_is_undone(
 
 @pytest.mark.integration
 def test_skipped_views_stay_out_when_the_cluster_is_measured_again(made: StoredWalk) -> None:
-    finish(add_views(made, 4, later(ring())))
+    add_views(made, 4, later(ring()))
     apply(go_back(made), do(skip_cluster))
     enter_sheet(visit := go_back(made))
     assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.MEASURED, SHEET_MM)
@@ -124,7 +124,7 @@ def test_part_of_a_sheet_does_not_count(made: StoredWalk, first: Answer | float)
 def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWalk) -> None:
     visit = go_back(made)
     for number in read_list(visit.now.load_list(TAG_ID)):
-        apply(visit, on(number, answer_as_0_8, Answer.FALLEN))
+        apply(visit, on(number, answer_on_sheet, Answer.FALLEN))
     assert get_state(visit) is ScanState.BARE
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 6
 
@@ -159,7 +159,7 @@ def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
 ) -> None:
     with small_store(tmp_path_factory.mktemp("other")) as store:
         send_all(made.store, store)
-        visit = finish(add_views(made, 4, later(ring())))
+        visit = add_views(made, 4, later(ring()))
         other = go_back(StoredWalk(store))
         for _ in range(20):  # This makes the skip the later statement.
             store.append(events.VisitNoted(other.id, "Windy."))
@@ -173,9 +173,8 @@ def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
     made: StoredWalk, answers: int, is_finished: bool
 ) -> None:
     visit = go_back(made)
-    stored = {each.number: each for each in made.season.get_cluster(TAG_ID).numbers}
-    for number in range(1, answers + 1):
-        place = stored[number].capture, stored[number].at_px
+    for number, row in enumerate(visit.now.load_list(TAG_ID).fruitlets[:answers], 1):
+        place, *_ = made.season.locate_refs(row.earlier_refs)
         answer = events.Missing(
             visit.id, TAG_ID, number=number, seen_at=place, answer=Answer.FALLEN
         )

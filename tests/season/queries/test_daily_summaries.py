@@ -5,16 +5,18 @@ from pathlib import Path
 
 import pytest
 from support.factories.clusters import ring
-from support.requests import apply, do, on, one_more
-from support.scans import add_views, finish
+from support.requests import apply, do, on, on_list, one_more
+from support.scans import add_views
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
-from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.checks import (
+    confirm_list,
+    remove,
+)
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.season.queries.history import ClusterHistory, load_block_days, load_history
 from fieldcam.storage.journal.events import (
-    ClusterConfirmed,
     Kept,
     KingChosen,
     PhotoNoted,
@@ -45,7 +47,7 @@ def test_daily_sizes_come_from_finished_scans(walk: StoredWalk) -> None:
     visit, later = walk.visit(), walk.visit(2)
     spheres = ring((9.0, 10.0, 11.0, 12.0, 13.0))
     add_views(walk, 0, spheres[:3], 0)
-    finish(add_views(walk, 0, spheres, 35))
+    add_views(walk, 0, spheres, 35)
     walk.accept(visit, 12, 6)
     walk.read(walk.take(later, 11).key, 11)
     (first, listed), (second, unfinished) = load_tag(walk, 11).days
@@ -64,7 +66,8 @@ def test_a_block_is_counted_by_day(walk: StoredWalk) -> None:
     walk.store.append(Skipped(visit, 22))
     walk.take(visit, 12)
     walk.accept(later, 12, 1)
-    walk.store.append(ClusterConfirmed(later, 12))  # One fruit in one photo may be a neighbor's.
+    # One fruit in one photo may be a neighbor's.
+    apply(OpenVisit(walk.store, later), on_list(confirm_list, False, tag_id=12))
     walk.visit(3)
     replaced = walk.take(visit, 12).key
     walk.store.save(raw_pair(99), visit=visit, tag_expected=12, retake_of=replaced)

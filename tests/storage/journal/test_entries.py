@@ -20,6 +20,7 @@ from fieldcam.storage.journal.entries import (
     decode_entry,
     encode_entry,
 )
+from fieldcam.types.checked_lists import CheckedList, CheckedRow, Outline
 
 HEADER = Header(device="a", seq=1, logical_time=1, moment=Moment(START, "boot", 0))
 ID = "a" * 32
@@ -34,9 +35,8 @@ def test_every_kind_is_sampled_and_survives_the_round_trip(tmp_path: Path) -> No
         add_every_kind(StoredWalk(store))
         stored = list(store.journal.read_range(store.identity.device, 1, 1000))
     kinds = {type(event) for _, entry in stored for event in entry.events}
-    assert kinds == set(events.list_kinds()) - {legacy.Decided, legacy.Withdrawn}, (
-        "add the new kind to `add_every_kind`"
-    )
+    current = {kind for kind in events.list_kinds() if kind.__module__ != legacy.__name__}
+    assert kinds == current, "add the new kind to `add_every_kind`"
     for signed, entry in stored:
         header = Header(**{name: getattr(entry, name) for name in Header.__struct_fields__})
         assert encode_entry(header, entry.events) == bytes(signed.entry)
@@ -81,8 +81,9 @@ def test_invalid_header_is_refused(header: dict[str, object]) -> None:
 
 @given(st.integers(0, 2**31), st.binary(min_size=1, max_size=4))
 def test_fuzz_changed_entry_is_refused_or_has_another_id(place: int, noise: bytes) -> None:
+    row = CheckedRow(1, ((ID, (100, 100)),), Outline(ID, made_fruitlet(0, (100.0, 100.0))))
     stated = (
-        events.Outlined(ID, made_fruitlet(0, (100.0, 100.0))),
+        events.ListStored(ID, 11, CheckedList((ID,), (row,)), "edited"),
         events.Kept(ID),
     )
     content = encode_entry(HEADER, stated)

@@ -44,7 +44,7 @@ def act(crews: Sequence[Crew], who: int, kind: str, one: int, other: int) -> Non
         "plan": e.RoutePlanned(block, (tag_id, 3 + other)),
         "redate": e.VisitRedated(visit, FIRST_DAY + timedelta(one)),
         "answer": e.Missing(visit, tag_id, number=1, answer=list(Answer)[one % 2]),
-        "number": e.Numbered(capture, (other, 0), tag_id, one + 1, is_confirmed=one > 3),
+        "number": e.Matched(visit, tag_id, number=one + 1, pixels=((capture, (other, 0)),)),
         "rename": e.BlockRenamed(block, ("North", "South")[one % 2]),
         "skip": e.Skipped(visit, tag_id),
     }
@@ -109,8 +109,8 @@ def test_concurrent_statements_conflict_until_one_is_repeated(value: int, confli
 
 def test_a_size_and_an_answer_about_one_fruitlet_replace_each_other() -> None:
     crew = Crew("a")
-    size = e.Calipered(crew.visit(), 11, number=1, diameter_mm=9.0)
-    fallen = e.Missing(crew.visit(), 11, number=1, answer=Answer.FALLEN)
+    size = e.Calipered(crew.visit(), 11, number=1, pixels=(), diameter_mm=9.0)
+    fallen = e.Missing(crew.visit(), 11, number=1, pixels=(), answer=Answer.FALLEN)
     for event in (size, fallen, size):
         crew.write(event)
         assert crew.season.get_scan(11, FIRST_DAY).facts.all(e.FruitletEvent) == [event]
@@ -129,18 +129,6 @@ def test_undo_that_arrives_first_still_counts() -> None:
     crew = Crew("a")
     crew.write(e.Undone(crew.write(e.Skipped(crew.visit(), 12))))
     assert fold(reversed(crew.entries), crew.block).clusters == {}
-
-
-def test_numbers_that_an_operator_relied_on_outrank_concurrent_ones() -> None:
-    one, two = Crew("a"), Crew("b")
-    first, later = one.take(11), two.take(11, 4)
-    one.write(e.Numbered(first, (0, 0), 11, 1))
-    two.write(e.Numbered(later, (0, 0), 11, 1))
-    one.pull(two)
-    assert [each.capture for each in one.season.clusters[11].numbers] == [first]
-    two.write(e.KingChosen(two.visit(4), 11, number=1))
-    one.pull(two)
-    assert [each.capture for each in one.season.clusters[11].numbers] == [later]
 
 
 def test_another_blocks_entries_are_ignored() -> None:

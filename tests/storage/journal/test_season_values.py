@@ -7,13 +7,16 @@ from pathlib import Path
 
 import pytest
 from support.factories.results import TAG, encoded, make_analysis_result
+from support.requests import Request, apply, choose_other_cluster, do, on, on_list, one_more
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
-from fieldcam.season.commands.visit import VisitReader, find_last_walk
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.fruitlets import mark_king
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.visit import OpenVisit, VisitReader, find_last_walk
 from fieldcam.season.queries.history import load_history
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import (
-    Added,
     Calipered,
     Kept,
     KingChosen,
@@ -23,10 +26,8 @@ from fieldcam.storage.journal.events import (
     SettingChanged,
     Skipped,
     Sprayed,
-    Struck,
     TagAssigned,
     TagCorrected,
-    TargetChosen,
     Undone,
     WalkOpened,
 )
@@ -153,20 +154,22 @@ def count_before(walk: StoredWalk, day: int) -> int | None:
     return walk.season.load_list(11, FIRST_DAY + timedelta(day)).count_before
 
 
-CORRECTIONS: dict[str, tuple[Callable[[str, str], events.Event], int]] = {
-    "struck out": (lambda capture, _: Struck(capture, (100, 100), 5), 4),
-    "not in the target": (lambda capture, _: Struck(capture, (560, 100), 6), 5),
-    "king": (lambda _, visit: KingChosen(visit, 11, number=1), 5),
-    "added": (lambda _, visit: Added(visit, 11, number=6, diameter_mm=8.0), 6),
-    "other cluster": (lambda capture, _: TargetChosen(capture, (560, 100)), 3),
+CORRECTIONS = {
+    "removed": (on(5, remove), 4),
+    "king": (on(1, mark_king), 5),
+    "added": (one_more(8.0), 6),
+    "other cluster": (on_list(choose_other_cluster), 3),
 }
 
 
 @pytest.mark.parametrize(("correct", "expected"), CORRECTIONS.values(), ids=CORRECTIONS)
 def test_count_of_the_last_visit_includes_corrections(
-    walk: StoredWalk, correct: Callable[[str, str], events.Event], expected: int
+    walk: StoredWalk, correct: Request, expected: int
 ) -> None:
-    entry = walk.store.append(correct(walk.accept(walk.visit(), 11), walk.visit()))
+    walk.accept(walk.visit(), 11)
+    for request in do(go_to, 11), correct:
+        apply(OpenVisit(walk.store, walk.visit()), request)
+    entry = walk.season.entries[-1].id
     assert count_before(walk, 3) == expected
     walk.store.append(Undone(entry))
     assert count_before(walk, 3) == 5

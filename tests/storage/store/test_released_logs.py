@@ -14,7 +14,7 @@ from fieldcam.types import Presence
 
 FOLDER = Path(__file__).parents[2] / "samples/logs"
 LOGS = sorted(FOLDER.glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = set()
+UNRELEASED: set[type[events.Event]] = {events.ListStored, events.Matched}
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -58,16 +58,12 @@ def test_log_of_0_8_0_keeps_its_complete_and_its_withdrawn_pass() -> None:
     assert [capture.tag_id for capture in season.withdrawn.values()] == [23]
 
 
-def test_log_of_0_9_0_keeps_its_checked_list() -> None:
+def test_log_of_0_9_0_keeps_its_corrections_without_applying_them() -> None:
     season = read_seasons(FOLDER / "0.9.0.jsonl")[0]
     scan = season.get_scan(12, date(2026, 5, 21))
     (capture,) = scan.captures
     assert capture.is_kept
-    assert [event.at_px for event in capture.facts.all(events.Included)] == [(130, 100)]
-    assert scan.confirmation is not None
-    confirmed = scan.facts.last(events.ListConfirmed)
-    assert confirmed is not None and confirmed.captures == (capture.id,)
-    assert confirmed.fruitlets == (events.ConfirmedFruitlet(1, ((capture.id, (130, 100)),)),)
+    assert (scan.corrected_views, scan.stored_list) == ({capture.id}, None)
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:

@@ -1,7 +1,6 @@
 """A phone's pass as one stored result, and as the twelve that version 0.6.0 wrote."""
 
 import gzip
-import json
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -9,9 +8,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 from support.phone_loops import DIAMETERS_MM, LOOP, analyze, film
+from support.requests import apply, on
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.errors import InvalidResultError
+from fieldcam.season.commands.checks import (
+    remove,
+)
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import group_by_analysis
 from fieldcam.types import TAG_SIZE_MM, Setting
@@ -72,7 +76,7 @@ def test_track_that_names_no_outline_is_rejected(whole: PassResult) -> None:
         parse_result(dump_json(replace(whole, views=whole.views[:-1])))
 
 
-def test_pass_of_0_6_0_keeps_its_sizes_and_corrections(walk: StoredWalk) -> None:
+def test_pass_of_0_6_0_keeps_its_sizes_and_can_be_corrected(walk: StoredWalk) -> None:
     keys = walk.add_phone_pass(TAG_ID)
     contents = gzip.decompress(OLD.read_bytes()).splitlines()
     for key, content in zip(keys, contents, strict=True):
@@ -82,8 +86,8 @@ def test_pass_of_0_6_0_keeps_its_sizes_and_corrections(walk: StoredWalk) -> None
         len({each.part.whole for each in walk.season.load_scans(TAG_ID)[0].views if each.part}) == 1
     )
 
-    largest = max(json.loads(contents[0])["fruitlets"], key=lambda each: each["diameter_mm"] or 0)
-    x, y = map(round, largest["center_px"])
-    walk.store.append(events.Struck(keys[0], (x, y), 1))
+    visit = OpenVisit(walk.store, walk.visit())
+    largest = max(visit.now.load_list(TAG_ID).fruitlets, key=lambda row: row.diameter_mm or 0)
+    apply(visit, on(largest.number, remove, tag_id=TAG_ID))
     walk.store.append(events.SettingChanged(walk.block, Setting.TAG_SIZE_MM, 1.1 * TAG_SIZE_MM))
     assert list_sizes_mm(walk) == pytest.approx(np.multiply(OLD_SIZES_MM[:3], 1.1), abs=0.006)

@@ -17,22 +17,23 @@ from support.factories.clusters import made_view, ring
 from support.requests import CONFIRM, Request, apply, do, keep_hidden, on, on_list, one_more
 from support.sync import Laptop
 from support.walks.grown import DAYS, grown_field
-from support.walks.stored import StoredWalk
+from support.walks.stored import FIRST_DAY, StoredWalk
 
 from fieldcam.errors import InputError
 from fieldcam.season.commands.caliper_sheet import build_caliper_record
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
 from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.checks import (
-    Outline,
     ShownList,
     add_outline,
-    answer_link,
     call_bare,
     confirm_list,
     include,
+    mark_other_cluster,
+    mark_same_cluster,
     remove,
     reopen,
+    restore,
 )
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
@@ -42,10 +43,11 @@ from fieldcam.season.commands.teamwork import resolve_conflict
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import load_clusters
-from fieldcam.storage.journal.events import Added, KingChosen, Outlined
+from fieldcam.storage.journal.events import Added, KingChosen
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting
 from fieldcam.types.blocks import PlannedStop
+from fieldcam.types.checked_lists import Outline
 from fieldcam.workflows.walk.setup import WalkSetup
 
 EXAMPLES = int(os.environ.get("MERGE_EXAMPLES", "10"))
@@ -78,12 +80,11 @@ class Crew:
                 yield (scan.tag_id, scan.day, number), sighting
             for each in (*scan.facts.all(Added), *scan.facts.all(KingChosen)):
                 yield (scan.tag_id, scan.day, each.fact), each.describe()
+            if scan.stored_list is not None:
+                yield (scan.tag_id, scan.day, "the list"), len(scan.checked.rows)
         for capture in season.captures.values():
             if capture.is_discarded:
                 yield capture.id, True
-            yield from (
-                ((capture.id, each.describe()), True) for each in capture.facts.all(Outlined)
-            )
         yield from ((("on the route", tag_id), True) for tag_id in season.route)
         yield from ((("tree of", tag_id), tree) for tag_id, tree in season.tree_of.items())
         yield from (
@@ -124,7 +125,9 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "include": lambda n: [do(include_gray_ring, n)],
     "confirm_list": lambda n: [on_list(confirm_list, bool(n % 2))],
     "call_bare": lambda n: [on_list(call_bare)],
-    "answer_link": lambda n: [CONFIRM, on_list(answer_link, bool(n % 2))],
+    "mark_same_cluster": lambda n: [on_list(mark_same_cluster)],
+    "mark_other_cluster": lambda n: [on_list(mark_other_cluster, FIRST_DAY)],
+    "restore": lambda n: [on_list(restore)],
     "reopen": lambda n: [CONFIRM, on_list(reopen)],
     "redo": lambda n: [do(undo_last), do(redo)],
     "write_note": lambda n: [do(write_note, "hail")],

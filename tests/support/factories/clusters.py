@@ -8,8 +8,9 @@ import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
+from fieldcam.tracking.editing import EditableList
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ScanInput, StoredNumber, Track, View
+from fieldcam.tracking.tracks import RowEntry, ScanInput, Track, View, locate_refs
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -25,6 +26,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
+from fieldcam.types.checked_lists import Pixels
 
 F64 = npt.NDArray[np.float64]
 CAMERA = Calibration(1440, 1080, 1717.0, 720.0, 540.0, 60.0)
@@ -212,13 +214,17 @@ def track(*visits: ScanInput) -> tuple[Track, ...]:
     return track_fruitlets(visits).tracks
 
 
-def with_numbers(
-    scan: ScanInput, by_id: Mapping[int, int], is_confirmed: bool = False
-) -> ScanInput:
-    """Return a scan in whose views the spheres have stored numbers."""
-    numbers = {
-        DetectionRef(view.id, sphere): StoredNumber(number, is_confirmed)
-        for view in scan.views
-        for sphere, number in by_id.items()
-    }
-    return replace(scan, numbers=numbers)
+def locate_sphere(sphere: int, *scans: ScanInput) -> Pixels:
+    """Return the pixels by which a statement names a sphere that all views of some scans show."""
+    views = [view for scan in scans for view in scan.views]
+    return locate_refs(views, [DetectionRef(view.id, sphere) for view in views])
+
+
+def with_numbers(scan: ScanInput, by_id: Mapping[int, int]) -> ScanInput:
+    """Return a scan for which a person has typed the numbers of some spheres."""
+    entries = (RowEntry(number, locate_sphere(sphere, scan)) for sphere, number in by_id.items())
+    return replace(scan, entries=tuple(entries))
+
+
+def edit_last(*scans: ScanInput) -> EditableList:
+    return EditableList.track(scans, scans[-1].day)

@@ -102,3 +102,7 @@ def encoded(result: AnyResult) -> EncodedResult:
 def gray_image(level: int = 90) -> ImageU8:
     """Return a uniformly gray (480, 640, 3) image."""
     return np.full((CAMERA.height_px, CAMERA.width_px, 3), level, np.uint8)
+
+
+def to_pixel(point_px: tuple[float, float]) -> tuple[int, int]:
+    return round(point_px[0]), round(point_px[1])

@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.formats.images_raw import encode_raw

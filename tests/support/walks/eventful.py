@@ -5,6 +5,7 @@ from datetime import date
 from fieldcam.storage.journal import events as e
 from fieldcam.types import Answer, Flag, ReasonCode, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
+from fieldcam.types.checked_lists import CheckedList, CheckedRow, Confirmation, Outline
 from fieldcam.types.warps import PixelWarp
 from support.factories.results import encoded, made_fruitlet
 from support.sync import POSITION
@@ -23,6 +24,10 @@ def add_every_kind(walk: StoredWalk) -> None:
     store.save_result(blurred.key, encoded(flawed), 400.0)
     again = store.save_result(other, encoded(make_walk_result(12, 4)), 400.0, is_comparison=True)
     calibration = store.save_calibration(b"a calibration")
+    rows = (CheckedRow(1, ((other, (130, 100)),), is_added=True),)
+    checked = CheckedList(
+        (other,), rows, ((other, (100, 100)),), confirmation=Confirmation(1, True)
+    )
     for event in (
         e.SignedIn(),
         e.DeviceNamed(store.identity.device, "Crew 1"),
@@ -40,11 +45,9 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.VisitNoted(first, "Windy."),
         e.Restarted(first, 21),
         e.Skipped(first, 21),
-        e.ClusterConfirmed(first, 11),
         e.Retracted(first, 11, number=8),
-        e.Added(first, 11, number=9, diameter_mm=8.0),
+        e.Added(first, 11, number=9, is_new=True, diameter_mm=8.0),
         e.Missing(later, 11, number=1, seen_at=(one, (220, 100)), answer=Answer.FALLEN),
-        e.Unphotographed(first, 11, number=9),
         e.KingChosen(first, 11, number=2),
         e.Counted(first, 11, 5),
         e.Calipered(later, 12, number=1, diameter_mm=14.0),
@@ -53,15 +56,8 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.ResultChosen(other, again.file.name),
         e.TagCorrected(other, 12),
         e.PhotoNoted(one, HOSTILE),
-        e.Outlined(one, made_fruitlet(0, (100.0, 130.0), 7.0, flags=(Flag.MANUAL,))),
-        e.TargetChosen(two, (100, 100)),
-        e.Struck(other, (100, 100), 4),
-        e.Included(other, (130, 100)),
-        e.ListConfirmed(
-            first, 12, (other,), (e.ConfirmedFruitlet(1, ((other, (130, 100)),)),), True
-        ),
-        e.ListReopened(later, 11),
-        e.Numbered(one, (190, 100), 11, 2, is_confirmed=True),
+        e.ListStored(first, 12, checked, "confirmed 1 fruitlet"),
+        e.Matched(first, 11, number=2, pixels=((one, (190, 100)),)),
         e.PassRecorded(walk.block, (one, two), is_complete=True),
         e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
     ):
@@ -71,7 +67,9 @@ def add_every_kind(walk: StoredWalk) -> None:
         blurred.key, encoded(flawed), 400.0, is_comparison=True, correction=calibration.name
     )
     fruit = made_fruitlet(0, (100.0, 130.0), 7.0, flags=(Flag.MANUAL,))
-    outline = store.append(e.Outlined(blurred.key, fruit))
-    store.append(e.Remeasured(blurred.key, outline, fruit, calibration.name))
+    outline = Outline(blurred.key, fruit)
+    outlined = CheckedList((blurred.key,), (CheckedRow(1, ((blurred.key, (100, 130)),), outline),))
+    store.append(e.ListStored(first, 22, outlined, "fruitlet 1 marked on the photo"))
+    store.append(e.Remeasured(blurred.key, outline.key, fruit, calibration.name))
     store.append(e.Recalibrated(blurred.key, calibration, corrected.file.name, warp))
     store.append(e.Undone(store.append(e.Skipped(later, 22))))

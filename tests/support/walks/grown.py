@@ -4,11 +4,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fieldcam.season.commands.scan_progress import to_pixel
-from fieldcam.storage.journal.events import Kept, Numbered
+from fieldcam.storage.journal.events import Kept, Matched
 from fieldcam.types import Position, TagPose
 from support.factories.clusters import made_view, ring
-from support.factories.results import encoded
+from support.factories.results import encoded, to_pixel
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 START = {11: (9.0, 8.0, 7.5, 8.5), 12: (7.0, 7.5, 8.2, 9.1)}
@@ -47,10 +46,14 @@ def photograph(
     assert isinstance(result.tag, TagPose)
     read = replace(result, tag=replace(result.tag, id=tag_id))
     walk.store.save_result(capture, encoded(read), 400.0)
-    numbers = (
-        Numbered(capture, to_pixel(each.center_px), tag_id, each.id + 1, is_confirmed=True)
-        for each in result.fruitlets
-    )
+    season = walk.season
+    earlier = season.get_cluster(tag_id).scans.values()
+    numbers = []
+    for number, fruitlet in enumerate(result.fruitlets, 1):
+        entries = (scan.entries[number].event for scan in earlier if number in scan.entries)
+        pixels = [pixel for entry in entries for pixel in entry.pixels or ()]
+        pixels.append((capture, to_pixel(fruitlet.center_px)))
+        numbers.append(Matched(visit, tag_id, number=number, pixels=tuple(pixels)))
     walk.store.append(Kept(capture), *numbers)
     return capture
 

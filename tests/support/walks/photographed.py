@@ -9,9 +9,8 @@ import numpy as np
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.fruitlets import enter_size, mark_king
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import to_pixel
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Kept, PhotoNoted, TargetChosen
+from fieldcam.storage.journal.events import Kept, PhotoNoted
 from fieldcam.types import (
     AnalysisResult,
     DisparityWindow,
@@ -23,7 +22,7 @@ from fieldcam.types import (
 )
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from support.factories.results import CAMERA, encoded, made_fruitlet, make_analysis_result
-from support.requests import apply, do, on, one_more
+from support.requests import apply, choose_other_cluster, do, on, on_list, one_more
 from support.walks.stored import NEAR_TAG, START, StoredWalk, small_store
 
 TARGET, OTHER = ((100.0, 100.0), (130.0, 100.0), (160.0, 104.5)), ((300.0, 100.0),)
@@ -75,7 +74,8 @@ def corrected_field(folder: Path) -> Path:
     """Store tag 11 with a remove, a king, sizes and a note, and tag 12 with a switched target."""
     field = Photographed(folder)
     with field.store as store:
-        capture, other = field.take(11), field.take(12)
+        capture = field.take(11)
+        field.take(12)
         visit = OpenVisit(store, field.visit)
         for request in (
             do(go_to, 11),
@@ -86,6 +86,6 @@ def corrected_field(folder: Path) -> Path:
         ):
             apply(visit, request)
         store.append(PhotoNoted(capture, "=windy"))
-        store.append(TargetChosen(other, to_pixel(OTHER[0])))
+        apply(visit, on_list(choose_other_cluster, tag_id=12))
         field.walk.take(field.visit, 21)
     return folder

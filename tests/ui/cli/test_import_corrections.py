@@ -23,7 +23,6 @@ from support.screens import LARGE, AppDriver, drive
 from fieldcam.errors import ExitCode
 from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import locate_detection
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
@@ -223,7 +222,7 @@ def test_correction_of_a_withdrawn_fruit_does_not_pass_to_another(
 ) -> None:
     command.run(days[0], "--block", "North")
     season = command.load()
-    seen_at = locate_detection(season, season.load_list(17, FIRST).fruitlets[0].refs[0])
+    seen_at, *_ = season.locate_refs(season.load_list(17, FIRST).fruitlets[0].refs)
     with open_store(command.data) as store:
         visit = season.visits[FIRST].ids[0]
         size = events.Calipered(

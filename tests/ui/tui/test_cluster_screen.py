@@ -11,7 +11,8 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
 
-from fieldcam.season.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
+from fieldcam.season.commands.checks import Pick
+from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, mark_king, match
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_in_cluster

@@ -16,12 +16,12 @@ from support.requests import apply, do, on, one_more
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import Outline, ShownList, add_outline, confirm_list, remove
+from fieldcam.season.commands.checks import Pick, ShownList, add_outline, confirm_list, remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import Pick, enter_size, match
+from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import step
-from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import list_unchecked
@@ -38,6 +38,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
 from fieldcam.ui.tui.list_check import Control
@@ -74,7 +75,6 @@ def scan(
     for angle_deg in angles_deg:
         capture = made.take(visit.id, TAG).key
         made.store.save_result(capture, encoded(detect(spheres, angle_deg)), 1.0)
-    store_shown_numbers(visit, TAG, visit.now.day)
     return visit
 
 
@@ -156,9 +156,7 @@ def test_label_of_a_covered_fruitlet_selects_it(made: StoredWalk) -> None:
 def test_question_about_the_link_shows_all_of_the_list(made: StoredWalk) -> None:
     scan(made, 0, ring())
     check = open_check(scan(made, 4, zigzag()))
-    with patch("fieldcam.ui.tui.list_check.frame_cluster", return_value=((0.0, 0.0), 10.0)):
-        assert check.view.sketch.window == ((0.0, 0.0), 10.0)
-    sketch = check.press(Control.CONFIRM).sketch
+    sketch = check.view.sketch
     assert sketch.window is not None
     center_px, side_px = sketch.window
     offsets_px = np.array([mark.outline.center_px for mark in sketch.marks.rings]) - center_px
@@ -174,7 +172,9 @@ def test_view_that_was_set_aside_does_not_replace_a_list_that_is_called_bare(
     check.press(Control.BARE, Control.CONFIRM)
     assert check.listed.outcome is ScanOutcome.BARE
     scan(made, 0, zigzag(), [-20])
-    assert check.listed.present == 4, "A photo that the person has not seen is a new attempt."
+    assert (check.listed.outcome, check.listed.needs_check) == (ScanOutcome.BARE, True)
+    tap_sphere(check, zigzag()[0])
+    assert check.listed.present == 4
 
 
 def test_view_that_was_set_aside_does_not_replace_a_list_that_is_corrected(
@@ -202,6 +202,7 @@ def test_view_that_was_set_aside_does_not_replace_a_list_that_is_unmatched(
 
 def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
     check = open_check(scan(made, 0, [*ring(), STRAGGLER]))
+    assert check.listed.present == 6
     with patch("fieldcam.tracking.fusion._fuse", side_effect=AssertionError):
         tap_sphere(check, STRAGGLER)
         check.remove(1)
@@ -247,7 +248,7 @@ def test_falls_lapse_with_the_retake_of_a_confirmed_list(made: StoredWalk) -> No
     scan(made, 0, ring())
     visit = scan(made, 4, zigzag(), [0])
     check = open_check(visit)
-    check.press(Control.CONFIRM, Control.CONFIRM)
+    check.press(Control.SAME, Control.CONFIRM)
     assert visit.now.load_list(TAG).count(Presence.FALLEN)
     check.press(Control.REOPEN)
     apply(visit, do(retake), confirmed=True)
@@ -308,9 +309,9 @@ def test_bare_sets_a_neighbor_aside_unless_fruit_was_counted(made: StoredWalk) -
     check = open_check(visit)
     apply(visit, do(enter_count, TAG, visit.now.day, 4))
     with pytest.raises(CommandRefusedError):
-        check.press(Control.BARE, Control.CONFIRM)
+        check.press(Control.BARE)
     apply(visit, do(undo_last))
-    check.press(Control.BARE, Control.CONFIRM)
+    check.press(Control.BARE)
     assert (check.listed.outcome, check.listed.count(Presence.FALLEN)) == (ScanOutcome.BARE, 6)
 
 
@@ -334,16 +335,16 @@ def test_hidden_keeps_or_adds_a_fruitlet_and_asks_for_one_view(
 
 
 @pytest.mark.parametrize("is_same", [True, False])
-def test_confirmation_says_nothing_about_the_last_visit(made: StoredWalk, is_same: bool) -> None:
+def test_both_pictures_come_before_any_confirmation(made: StoredWalk, is_same: bool) -> None:
     open_check(scan(made, 0, ring())).press(Control.CONFIRM)
     check = open_check(scan(made, 4, zigzag()))
-    assert check.labels == ["These 4"]
-    view = check.press(Control.CONFIRM)
-    assert view.earlier is not None and check.listed.next_step is NextStep.CONFIRM
+    view = check.view
+    assert view.find_action(Control.CONFIRM) is None
+    assert view.earlier is not None and check.listed.needs_check
     assert not (list_rates(check.listed) or check.listed.count(Presence.FALLEN))
     assert check.listed.may_be_bare
 
-    check.press(Control.CONFIRM if is_same else Control.DENY)
+    check.press(Control.SAME if is_same else Control.EARLIER, Control.CONFIRM)
     listed = check.listed
     assert (listed.outcome, listed.next_step) == (ScanOutcome.MEASURED, NextStep.DONE)
     assert bool(listed.count(Presence.FALLEN)) == is_same
@@ -354,11 +355,9 @@ def test_correcting_the_earlier_list_restores_the_rates(made: StoredWalk) -> Non
     scan(made, 0, [*ring(), *NEIGHBORS])
     visit = scan(made, 4, later(NEIGHBORS, spread=1.0))
     today = open_check(visit)
-    today.press(Control.CONFIRM)
-    if today.listed.is_link_in_doubt:
-        today.press(Control.DENY)
+    today.press(Control.EARLIER, Control.CONFIRM)
     earlier = open_check(visit, day=FIRST_DAY, is_at_tree=False)
-    assert earlier.listed.ambiguity is Ambiguity.UNLIKE_LATER_VISIT
+    assert earlier.listed.ambiguity is Ambiguity.OTHER_CLUSTER
     tap_sphere(earlier, NEIGHBORS[0])
     earlier.press(Control.CONFIRM)
     assert list_rates(today.listed) == pytest.approx([0.9 / 4] * 3)

@@ -22,7 +22,7 @@ from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.season.commands.scan_progress import finish_scan, store_final_numbers
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import redo, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import (
@@ -359,7 +359,6 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
         if step == "view":
             pose = replace(rng.choice([LEAF, TURNED]), orbit_deg=rng.choice([-30, 0, 30]))
             cluster.photograph(cluster.visit, rng.sample(list(later(ring())), 4), pose)
-            store_final_numbers(view, view.now.tag_id)
         elif step == "click":
             await driven.click(get_table(driven), (3, rng.randint(2, 7)))
         else:

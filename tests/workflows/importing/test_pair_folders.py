@@ -41,7 +41,6 @@ from fieldcam.storage.journal.events import (
     Analyzed,
     BlockCreated,
     Event,
-    Numbered,
     WalkOpened,
 )
 from fieldcam.storage.store.recovery import run_startup_check, verify_folder
@@ -119,7 +118,6 @@ def test_views_of_one_tag_are_one_finished_scan(store: Store, tmp_path: Path) ->
         assert [len(each.refs) for each in scan.listed.fruitlets] == [3] * 3
     assert [each.rate_mm_per_day for each in second.listed.fruitlets] == [0.0] * 3
     assert [each.cluster_mm is not None for _, each in analyst.asked] == [False, True, False] * 2
-    assert count_events(store, Numbered) == 18
 
 
 def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path) -> None:

@@ -9,7 +9,7 @@ from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
 from support.outcomes import read_counted
 from support.requests import apply, do
-from support.scans import TAG_ID, finish
+from support.scans import TAG_ID
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake, start_again
@@ -71,8 +71,6 @@ def test_views_count_by_their_new_verdicts(made: StoredWalk, is_from_0_6_0: bool
         rejected, *accepted = made.season.captures
         accepting = (Decided(key, Action.ACCEPT) for key in accepted)
         made.store.append(Decided(rejected, Action.RETAKE), *accepting)
-    else:
-        finish(visit)
     reprocess(made, [SHARP, SHARP, BLURRED, BLURRED, BLURRED])
     assert list_used(visit) == [True, True, False, False, False]
     assert read_counted(visit)[1][1] == pytest.approx(9.0)
@@ -81,7 +79,7 @@ def test_views_count_by_their_new_verdicts(made: StoredWalk, is_from_0_6_0: bool
 
 
 def test_a_scan_whose_views_are_all_rejected_is_due_again(made: StoredWalk) -> None:
-    visit = finish(photograph(made, [SHARP] * 3))
+    visit = photograph(made, [SHARP] * 3)
     reprocess(made, [BLURRED] * 3)
     assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
     assert not read_counted(visit)
@@ -103,13 +101,12 @@ def test_a_photo_that_the_operator_kept_counts_whatever_its_verdict(
 def test_a_photo_that_the_operator_discarded_stays_so(made: StoredWalk) -> None:
     visit = photograph(made, [SHARP, SHARP, BLURRED])
     apply(visit, do(retake))
-    finish(visit)
     reprocess(made, [SHARP] * 3)
     assert list_used(visit) == [True, True, False]
 
 
 def test_starting_again_also_discards_the_views_that_the_app_left_out(made: StoredWalk) -> None:
-    visit = finish(photograph(made, [BLURRED, SHARP, SHARP]))
+    visit = photograph(made, [BLURRED, SHARP, SHARP])
     apply(visit, do(go_to, TAG_ID))
     apply(visit, do(start_again), confirmed=True)
     reprocess(made, [SHARP] * 3)

@@ -21,17 +21,16 @@ from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_
 from fieldcam._version import __version__
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.season.commands.checks import Outline, add_outline, remove
-from fieldcam.season.commands.fruitlets import Pick, enter_size, mark_king
-from fieldcam.season.commands.scan_progress import locate_detection, store_shown_numbers
+from fieldcam.season.commands.checks import Pick, add_outline, remove
+from fieldcam.season.commands.fruitlets import enter_size, mark_king
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import check_records
-from fieldcam.storage.journal import events, legacy
+from fieldcam.storage.journal import legacy
 from fieldcam.storage.store.store import Store
+from fieldcam.tracking.tracks import find_refs
 from fieldcam.types import (
     Action,
     AnalysisResult,
-    Answer,
     Detection,
     EntryId,
     Expectation,
@@ -43,6 +42,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
+from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx, find_detection, get_center_px
 from fieldcam.types.serialization import dump_json
 from fieldcam.vision.calibration.rectification import load_calibrated_camera
@@ -122,7 +122,6 @@ class Farm:
     def scan(self, has_calibration: bool = True) -> None:
         for _ in VIEWS:
             self.take(has_calibration)
-        store_shown_numbers(self.visit, TAG, FIRST_DAY)
 
     def analyze(self, _: object, saved: SavedCapture, expectation: Expectation) -> bytes:
         if saved.key in self.errors:
@@ -232,19 +231,15 @@ def test_numbers_stay_if_the_first_calibration_is_lost(farm: Farm) -> None:
     assert farm.list_sizes() == scaled(1, 3, 4)
 
 
-def test_target_choice_and_answers_name_the_same_fruit(farm: Farm) -> None:
+def test_stored_pixels_name_the_same_fruit_after_a_correction(farm: Farm) -> None:
     farm.scan()
     season = farm.visit.now.season
-    ref = season.load_list(TAG, FIRST_DAY).fruitlets[0].refs[0]
-    place = locate_detection(season, ref)
-    farm.store.append(events.TargetChosen(*place))
-    farm.store.append(
-        events.Missing(farm.visit.id, TAG, number=9, seen_at=place, answer=Answer.HIDDEN)
-    )
+    refs = season.load_list(TAG, FIRST_DAY).fruitlets[0].refs
+    pixels = season.locate_refs(refs)
     farm.correct()
     (scan,) = farm.visit.now.season.load_scans(TAG)
-    assert scan.views[0].cluster is not None and scan.answers[0].detection == ref
-    assert locate_detection(farm.visit.now.season, ref) == place
+    assert find_refs(scan.views, pixels) == list(refs)
+    assert farm.visit.now.season.locate_refs(refs) == pixels
 
 
 def test_correction_syncs_with_a_crew_that_did_not_know_of_it(farm: Farm, tmp_path: Path) -> None:
@@ -267,7 +262,6 @@ def test_correction_syncs_with_a_crew_that_did_not_know_of_it(farm: Farm, tmp_pa
 
 def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> None:
     farm.take()
-    store_shown_numbers(farm.visit, TAG, FIRST_DAY)
     farm.scan()
     farm.correct()
     farm.store.append(legacy.Withdrawn(farm.views[0]))
@@ -279,7 +273,6 @@ def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> Non
 def test_interrupted_run_changes_nothing_and_continues(farm: Farm) -> None:
     for _ in range(7):
         farm.take()
-    store_shown_numbers(farm.visit, TAG, FIRST_DAY)
     farm.errors[farm.views[-1]] = RemoteUnreachableError("The cluster was lost.")
     assert farm.run("--calibration", farm.right)[0] == ExitCode.REMOTE
     assert run(farm.capsys, "reprocess", "--back", "--data", farm.store.folder.path)[0] == 0
@@ -321,7 +314,6 @@ def test_view_that_drifted_counts_again_unless_the_operator_discarded_it(farm: F
     farm.take(verdict=DRIFT)
     farm.take()
     farm.take()
-    store_shown_numbers(farm.visit, TAG, FIRST_DAY)
     farm.correct()
     assert farm.visit.now.load_list(TAG).used == tuple(farm.views[1:])
 

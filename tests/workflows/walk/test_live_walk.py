@@ -311,7 +311,7 @@ def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> 
 DECISIONS: dict[str, tuple[Request, str]] = {
     "finish": (do(finish_scan), "the decision"),
     "retake": (do(retake), "the retake"),
-    "remove": (on(1, remove), "removing the fruitlet"),
+    "remove": (on(1, remove), "the correction"),
     "confirm": (CONFIRM, "the confirmation"),
     "note": (do(write_note, "a leaf"), "the note"),
     "skip": (do(skip_cluster), "the skip"),

@@ -12,15 +12,18 @@ from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, NEAR_TAG
 
 from fieldcam.errors import InputError
-from fieldcam.season.commands.checks import add_outline
+from fieldcam.season.commands.checks import (
+    add_outline,
+)
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.export import load_reviewed_capture
 from fieldcam.storage.formats.coco import _annotations
-from fieldcam.storage.journal.events import Outlined
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Detection, EntryId, Flag
+from fieldcam.types.checked_lists import Outline
 from fieldcam.workflows.walk.messages import Done, Measured
 
 SPOT = (130.0, 140.0)
@@ -132,7 +135,9 @@ def test_pointed_fruitlet_reaches_the_office(
     stick.mkdir()
     (capture,) = laptop.walk(11)
     with laptop.opened() as store:
-        store.append(Outlined(capture, POINTED))
+        add_outline(
+            OpenVisit(store, store.load_capture(capture).taken.visit), Outline(capture, POINTED)
+        )
     office.admit(laptop)
     laptop.send(stick)
     office.ingest(stick)

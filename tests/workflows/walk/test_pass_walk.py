@@ -20,10 +20,11 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import Pick, match
+from fieldcam.season.commands.fruitlets import match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
-from fieldcam.season.commands.scan_progress import finish_scan, store_shown_numbers
+from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import BlockCreated, Moved
@@ -321,7 +322,6 @@ def check_next_day(walk: SteppedWalk, tag_id: int) -> None:
         assert result.tag is not None
         read = encoded(replace(result, tag=replace(result.tag, id=tag_id)))
         walk.harness.store.save_result(made.take(visit.id, tag_id).key, read, 1.0)
-        store_shown_numbers(visit, tag_id, visit.now.day)
         for row in visit.now.load_list(tag_id).fruitlets:
             if row.refs and row.earlier_refs:
                 match(visit, Pick.of(tag_id, visit.now.day, row), row.number)

@@ -32,6 +32,8 @@ from fieldcam.workflows.walk.messages import Measured
 CHECK_KEYS = {
     Control.CONFIRM: ("y", "Confirm", "Confirm the list"),
     Control.DENY: ("n", "Deny", "Answer no"),
+    Control.SAME: ("s", "Same cluster", "Both show one cluster"),
+    Control.EARLIER: ("e", "Earlier", "The earlier list is wrong"),
     Control.HIDDEN: ("h", "Hidden", "One is hidden"),
     Control.ADD: ("a", "Add", "Add the gray ring"),
     Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),

@@ -13,7 +13,7 @@ from textual.widgets import TabbedContent, TabPane, Tabs
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands import fruitlets
-from fieldcam.season.commands.fruitlets import Pick
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
@@ -266,7 +266,7 @@ class ClusterScreen(Page):
         if self.state is None or not history.days or history.tag_id is None:
             self.show_notice(Notice(NO_PHOTO))
             return
-        new = Pick.of_new(self.state.season, history.tag_id, history.day, history.fruitlets)
+        new = Pick(history.tag_id, history.day, history.fruitlets.next_number)
 
         def measured(text: str | None) -> None:
             if text:

@@ -1,14 +1,29 @@
 """The words of a check: why a list needs one, and what confirming it says."""
 
+from datetime import date
+
+from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.checks import format_numbers
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList, ListedFruitlet
 
 AMBIGUITIES = {
     Ambiguity.WHICH_CLUSTER: "This may be a neighbor.",
     Ambiguity.UNLIKE_LAST_VISIT: "It looks unlike the last visit.",
     Ambiguity.MIXED_VIEWS: "A photo shows the tag elsewhere.",
-    Ambiguity.UNLIKE_LATER_VISIT: "A later visit shows another cluster.",
+    Ambiguity.AFTER_BARE: "The cluster was called bare.",
+    Ambiguity.OTHER_CLUSTER: "This list was marked as wrong.",
+    Ambiguity.OLD_CORRECTIONS: "Its corrections from before version 0.10.0 are not used.",
+}
+DISAGREEMENTS = {
+    Disagreement.CONFLICT: "Two people changed this list differently.",
+    Disagreement.REPLACED: "A new scan has dropped its corrections.",
+    Disagreement.NEW_FRUIT: "More fruit was found since the last edit.",
+    Disagreement.LOST_FRUIT: "A listed fruitlet is no longer detected.",
+    Disagreement.OTHER_VIEWS: "Later photos show other fruit.",
+    Disagreement.NEW_ABSENCE: "Another fruitlet of the last visit is missing.",
+    Disagreement.GAINED_FRUIT: "It has fruit that an earlier check ruled out.",
+    Disagreement.CALIPERS: "A caliper entry does not fit the list.",
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
 LINK_QUESTION = "Is the ringed fruit in both pictures one cluster?"
@@ -16,8 +31,12 @@ LINK_QUESTION = "Is the ringed fruit in both pictures one cluster?"
 
 def format_reason(listed: FruitletList) -> str:
     """Say why a list needs a check, and what to do."""
+    if listed.ambiguity is Ambiguity.AFTER_BARE:
+        return f"{AMBIGUITIES[listed.ambiguity]} Is the ringed fruit its own?"
     if listed.is_link_in_doubt:
         return LINK_QUESTION
+    if listed.disagreements and listed.ambiguity is not Ambiguity.OLD_CORRECTIONS:
+        return f"{DISAGREEMENTS[listed.disagreements[0]]} {TAP_HINT}"
     if listed.ambiguity is not None:
         return f"{AMBIGUITIES[listed.ambiguity]} {TAP_HINT}"
     if listed.is_empty:
@@ -58,18 +77,19 @@ def format_missing(row: ListedFruitlet) -> str:
 
 def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
     """Return the label of the button that confirms a list, which names what follows."""
-    if not listed.present:
-        return "It is bare" if is_at_tree else "None of these is its fruit"
+    if not listed.present and (is_at_tree or listed.is_complete):
+        return "It is bare"
+    if not listed.present or listed.ambiguity is Ambiguity.OTHER_CLUSTER:
+        return "None of these is its fruit"
     these = f"These {listed.present}" if listed.present > 1 else "This one"
-    # Whether the last visit's fruitlets have fallen depends on a question that comes next.
-    if not is_at_tree or listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
-        return these
-    return f"{these}{format_falls(listed)}"
+    if is_at_tree and listed.missing:
+        return f"{these}; {format_numbers(listed.missing)} fell"
+    return these
 
 
-def format_falls(listed: FruitletList) -> str:
-    """Return the end of a label that names the missing fruitlets, or "" if there are none."""
-    return f"; {format_numbers(listed.missing)} fell" if listed.missing else ""
+def format_wrong(day: date) -> str:
+    """Return the answer that the list of a day is not of the tag's cluster."""
+    return f"{format_day(day)} is wrong"
 
 
 def format_tally(listed: FruitletList, has_dots: bool = False) -> str:

@@ -1,4 +1,4 @@
-"""A finished scan's numbers, answers and caliper links survive reprocessing and sync."""
+"""Entered numbers, answers and sizes stay with their fruit through reprocessing and sync."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -9,7 +9,7 @@ import pytest
 from support.factories.clusters import later, ring
 from support.factories.results import encoded
 from support.requests import apply, keep_hidden, on
-from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
+from support.scans import TAG_ID, add_views, get_numbers_by_id
 from support.sync import Laptop
 from support.walks.reanalyzed import NEW
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.integration
 
 RISING, FALLING = ring((8.0, 8.1, 8.2, 8.3, 8.4)), ring((8.4, 8.3, 8.2, 8.1, 8.0))
 """The same fruitlets, with errors that reverse their order by size."""
-BY_RISING, BY_FALLING = dict(enumerate((5, 4, 3, 2, 1))), dict(enumerate((1, 2, 3, 4, 5)))
+BY_RISING = dict(enumerate((5, 4, 3, 2, 1)))
 
 
 @pytest.fixture
@@ -50,10 +50,10 @@ def list_linked_mm(visit: OpenVisit) -> list[float]:
 
 
 @pytest.mark.parametrize("shift_px", [0, 3])
-def test_reprocessing_changes_sizes_but_no_number(walk: StoredWalk, shift_px: int) -> None:
+def test_reprocessing_changes_sizes_but_no_entered_number(walk: StoredWalk, shift_px: int) -> None:
     """A new calibration also moves the rectified pixels a little."""
-    finish(add_views(walk, 0, RISING))
-    answer_and_measure(visit := finish(add_views(walk, 2, later(RISING[1:]))))
+    add_views(walk, 0, RISING)
+    answer_and_measure(visit := add_views(walk, 2, later(RISING[1:])))
     assert (get_numbers_by_id(visit), list_linked_mm(visit)) == (BY_RISING, [8.3])
     candidates = []
     for candidate in list_candidates([walk.season], NEW):
@@ -72,16 +72,17 @@ def test_reprocessing_changes_sizes_but_no_number(walk: StoredWalk, shift_px: in
         made = walk.store.save_result(candidate.capture.id, again, 1.0, is_comparison=True)
         candidates.append(replace(candidate, new_result=made))
     assert activate_results(walk.store, candidates).unmatched == ()
-    assert get_numbers_by_id(visit) == {4 - old: number for old, number in BY_RISING.items()}
-    assert (list_answers(visit), list_linked_mm(visit)) == ({5: Answer.HIDDEN}, [8.1])
+    numbers = get_numbers_by_id(visit)
+    assert numbers[1] == 2
+    assert (list_answers(visit), list_linked_mm(visit)) == ({numbers[4]: Answer.HIDDEN}, [8.1])
 
 
-def test_earlier_day_that_is_imported_later_keeps_the_numbers(walk: StoredWalk) -> None:
-    finish(add_views(walk, 2, later(RISING[:4])))
-    visit, expected = add_views(walk, 0, FALLING), {0: 4, 1: 3, 2: 2, 3: 1, 4: 5}
-    assert get_numbers_by_id(visit) == expected
-    finish(visit)
-    assert get_numbers_by_id(OpenVisit(walk.store, walk.visit(2))) == expected
+def test_earlier_day_that_is_imported_later_takes_an_entered_number(walk: StoredWalk) -> None:
+    second = add_views(walk, 2, later(RISING[:4]))
+    apply(second, on(4, enter_size, 4, 8.9))
+    first = add_views(walk, 0, FALLING)
+    assert get_numbers_by_id(first) == get_numbers_by_id(second)
+    assert get_numbers_by_id(first)[0] == 4
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -91,11 +92,11 @@ def test_two_crews_that_scan_one_tag_offline_agree_after_sync(
 ) -> None:
     one, two = crews = Laptop(tmp_path / "one"), Laptop(tmp_path / "two")
     with one.opened() as store:
-        finish(add_views(StoredWalk(store), 0, RISING))
+        add_views(StoredWalk(store), 0, RISING)
     with two.opened() as store:
         walk = StoredWalk(store, range(100, 200))
-        finish(add_views(walk, second_day, FALLING, 5, 30, -30))
-        finish(visit := add_views(walk, 3, later(FALLING[1:])))
+        add_views(walk, second_day, FALLING, 5, 30, -30)
+        visit = add_views(walk, 3, later(FALLING[1:]))
         answer_and_measure(visit, second_day)
     for crew in crews[::order] * 2:
         crew.send(tmp_path / "inbox")

@@ -1,0 +1,244 @@
+"""The edits of a fruitlet list, as pure functions from a list and an action to a list.
+
+The app, `fieldcam.Scan` and the simulated operators all use these. Each edit starts from the rows
+that the person saw, and gives a whole `CheckedList`. Any change of members ends a confirmation.
+"""
+
+import dataclasses
+from collections.abc import Iterable, Sequence
+from datetime import date
+from typing import Self
+
+from msgspec.structs import replace
+
+from fieldcam.tracking.fusion import fuse_views, is_usable
+from fieldcam.tracking.listing import list_fruitlets
+from fieldcam.tracking.reconstruction import locate_rows
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import FIRST_OUTLINE_ID, ScanInput, View, find_refs, locate_refs
+from fieldcam.types import DetectionRef, Presence
+from fieldcam.types.checked_lists import (
+    Absence,
+    CheckedList,
+    CheckedRow,
+    Confirmation,
+    MissingRow,
+    Outline,
+    Pixels,
+)
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList, ListedFruitlet
+
+
+@dataclasses.dataclass(frozen=True, slots=True, eq=False)
+class EditableList:
+    """The list of one of a cluster's scans. Every method returns a new value."""
+
+    scans: tuple[ScanInput, ...]
+    """All of the cluster's scans, in date order."""
+    day: date
+    listed: FruitletList
+
+    @classmethod
+    def track(cls, scans: Sequence[ScanInput], day: date) -> Self:
+        """Track a cluster's scans, and return the list of the one on a day."""
+        return cls(tuple(scans), day, list_fruitlets(track_fruitlets(scans), day))
+
+    @property
+    def scan(self) -> ScanInput:
+        """The list's scan, whose `checked` is the result of the edits."""
+        return next(scan for scan in self.scans if scan.day == self.day)
+
+    def select(self, day: date) -> Self:
+        """Return the list of another of the cluster's scans."""
+        return self.track(self.scans, day)
+
+    def add_views(self, *views: View) -> Self:
+        """Add views to the scan, which is no edit."""
+        return self._with_scan(dataclasses.replace(self.scan, views=(*self.scan.views, *views)))
+
+    def include(self, refs: Sequence[DetectionRef]) -> Self:
+        """Add the fruit that has some unlisted detections, and judge the untouched fruit again."""
+        checked = self._add_row(self._snapshot(), self._locate(refs))
+        scan = self.scan.with_list(checked)
+        reconstruction, rows = locate_rows(fuse_views(scan.views), scan)
+        entered = {row.number for row in self.listed.fruitlets if row.entry_number is not None}
+        stated = {landmark for landmark, row in rows.items() if row.number in entered}
+        reconstruction = dataclasses.replace(reconstruction, stated=reconstruction.stated | stated)
+
+        kept = [landmark for landmark in rows if landmark in reconstruction.candidates]
+        judged = [row for row in checked.rows if not row.pixels]
+        for landmark in reconstruction.expand_target(kept):
+            judged.append(rows.get(landmark) or CheckedRow(pixels=self._locate(landmark.refs)))
+        return self._store_addition(replace(checked, rows=tuple(judged)), refs[0])
+
+    def add_outline(self, outline: Outline, number: int | None = None) -> tuple[Self, int | None]:
+        """Give a row an outline in place of its last one, or add the outlined fruit.
+
+        Args:
+            outline: The fruit, in one of the list's views.
+            number: The photographed row that it is, if the person said so.
+
+        Returns:
+            The list and the fruit's number, or the unchanged list and None if the outline is of
+            another row than `number`, or would take a row's only detection away.
+        """
+        checked = self._snapshot()
+        used_ids = (other.detection.id + 1 for other in checked.outlines)
+        ref = DetectionRef(outline.capture, max(used_ids, default=FIRST_OUTLINE_ID))
+        (view,) = (view for view in self.scan.views if view.id == outline.capture)
+        detection = dataclasses.replace(outline.detection, id=ref.detection)
+        outline = replace(outline, detection=detection, warp=view.warp)
+
+        # The other views decide which fruit the outline shows.
+        trial = replace(checked, rows=(*checked.rows, CheckedRow(outline=outline)))
+        views = self.scan.with_list(trial).views
+        if (landmark := fuse_views(views).find_landmark({ref})) is None:
+            return self, None
+        pixels = locate_refs(views, landmark.refs)
+        owners = []
+        for row in checked.rows:
+            refs = find_refs(views, row.pixels)
+            is_covered = bool(row.pixels) and not refs
+            if row.number == number or is_covered or not set(refs).isdisjoint(landmark.refs):
+                owners.append(row)
+        if len(owners) > 1:
+            return self, None
+        if owners:
+            (owner,) = owners
+            elsewhere = (pixel for pixel in owner.pixels if pixel[0] != view.id)
+            outlined = replace(owner, pixels=(*elsewhere, *pixels), outline=outline)
+            rows = tuple(outlined if row is owner else row for row in checked.rows)
+            edited = self._store(replace(checked, rows=rows))
+        else:
+            edited = self._store_addition(self._add_row(checked, pixels, outline), ref)
+        return edited, edited.listed.numbers.get(ref)
+
+    def exclude(self, row: ListedFruitlet) -> Self:
+        """Take a row off the list, with its caliper entry. An earlier fruitlet is then missing."""
+        checked = self._snapshot()
+        rows = tuple(other for other in checked.rows if other.number != row.number)
+        checked = replace(checked, rows=rows, removed=checked.removed + self._locate(row.refs))
+        entries = tuple(entry for entry in self.scan.entries if entry.number != row.entry_number)
+        return self._store(checked, dataclasses.replace(self.scan, entries=entries))
+
+    def join(self, kept: int, merged: int) -> Self:
+        """Make one row of two that show the same fruit, given their numbers."""
+        checked = self._snapshot()
+        rows = {row.number: row for row in checked.rows}
+        other = rows.pop(merged)
+        pixels = rows[kept].pixels + other.pixels
+        rows[kept] = CheckedRow(kept, pixels, rows[kept].outline or other.outline, is_added=True)
+        return self._store(replace(checked, rows=tuple(rows.values())))
+
+    def add_hidden(self, missing: ListedFruitlet | None) -> Self:
+        """Say that a missing fruitlet is on the tree or, for None, that one more is."""
+        checked = self._snapshot()
+        row = CheckedRow(self.listed.next_number, is_added=True)
+        if missing is not None:
+            row = replace(row, number=missing.number, earlier=self._locate(missing.earlier_refs))
+        last_view = checked.views[-1]
+        return self._store(replace(checked, rows=(*checked.rows, row), search_after=last_view))
+
+    def confirm(self, is_at_tree: bool) -> Self:
+        """Say that the rows are the cluster's and, at the tree, that the missing ones fell."""
+        checked = self._snapshot()
+        missing = []
+        for row in self.listed.fruitlets:
+            if row.is_present or self.listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
+                continue
+            absence = Absence.NOT_SEEN
+            if row.is_fall_stated or (is_at_tree and row.is_listed):
+                absence = Absence.STATED_FALL
+            elif row.presence is Presence.FALLEN:
+                absence = Absence.INFERRED_FALL
+            missing.append(MissingRow(row.number, absence, self._locate(row.earlier_refs)))
+        is_complete = is_at_tree or self.scan.checked.is_bare
+        confirmation = Confirmation(self.listed.present, is_complete, tuple(missing))
+        if Disagreement.GAINED_FRUIT in self.listed.disagreements:
+            checked = replace(checked, accepts_gain=True)
+        return self._store(replace(checked, confirmation=confirmation))
+
+    def confirm_none(self, is_bare: bool) -> Self:
+        """Say that none of the fruit in the views is the cluster's, and whether it has none."""
+        checked = replace(self._snapshot(), rows=(), is_other_cluster=False, accepts_gain=False)
+        return self._store(replace(checked, confirmation=Confirmation(0, is_bare)))
+
+    def reopen(self) -> Self:
+        """Take back the confirmation, and any answer about which cluster this is."""
+        return self._store(replace(self._snapshot(), same_cluster=(), is_other_cluster=False))
+
+    def mark_same_cluster(self) -> Self:
+        """Say that the list shows the same cluster as that of the day `listed.compared_with`."""
+        checked = replace(self._snapshot(), same_cluster=self._locate(self.listed.numbers))
+        if self.listed.is_confirmed:
+            checked = replace(checked, confirmation=self.scan.checked.confirmation)
+        if self.listed.ambiguity is Ambiguity.AFTER_BARE:
+            checked = replace(checked, accepts_gain=True)
+        return self._store(checked)
+
+    def mark_other_cluster(self) -> Self:
+        """Say that the list is not of the tag's cluster, which makes its scan unknown."""
+        checked = self._snapshot()
+        rows = tuple(replace(row, is_added=False) for row in checked.rows)
+        return self._store(replace(checked, rows=rows, same_cluster=(), is_other_cluster=True))
+
+    def _snapshot(self) -> CheckedList:
+        """Return the list as it is shown, unconfirmed, without rows that only calipers give."""
+        scan = self.scan
+        _, stored = locate_rows(fuse_views(scan.views), scan)
+        by_refs = {landmark.refs: row for landmark, row in stored.items()}
+        rows = []
+        for row in self.listed.fruitlets:
+            if row.refs:
+                before = by_refs.get(row.refs, CheckedRow(is_added=scan.is_touched))
+                rows.append(replace(before, number=row.number, pixels=self._locate(row.refs)))
+            elif row.presence is Presence.SEEN:
+                earlier = self._locate(row.earlier_refs)
+                rows.append(CheckedRow(row.number, is_added=True, earlier=earlier))
+        numbers = (row.number for row in self.listed.fruitlets)
+        return replace(
+            scan.checked,
+            views=tuple(view.id for view in scan.views if is_usable(view)),
+            rows=tuple(rows),
+            last_number=max([scan.checked.last_number, *numbers]),
+            confirmation=None,
+        )
+
+    def _add_row(
+        self, checked: CheckedList, pixels: Pixels, outline: Outline | None = None
+    ) -> CheckedList:
+        """Return a list with one more row. Rows that are of another cluster make way for it."""
+        rows = () if checked.is_other_cluster else checked.rows
+        added = CheckedRow(pixels=pixels, outline=outline, is_added=True)
+        removed = tuple(pixel for pixel in checked.removed if pixel not in pixels)
+        return replace(checked, rows=(*rows, added), removed=removed, is_other_cluster=False)
+
+    def _store_addition(self, checked: CheckedList, ref: DetectionRef) -> Self:
+        """Store a list, without the hidden row that the fruit with a new detection explains."""
+        hidden_rows = [row for row in checked.rows if not row.pixels]
+        for hidden in sorted(hidden_rows, key=lambda row: not row.earlier):
+            rows = [row for row in checked.rows if row is not hidden]
+            for index, row in enumerate(rows):
+                if row.number is None and row.is_added:
+                    rows[index] = replace(row, number=hidden.number)
+            edited = self._store(replace(checked, rows=tuple(rows)))
+            if edited.listed.numbers.get(ref) == hidden.number:
+                return edited
+        return self._store(checked)
+
+    def _store(self, checked: CheckedList, scan: ScanInput | None = None) -> Self:
+        """Give the scan, or a changed copy of it, a new list that knows all of its detections."""
+        scan = (scan or self.scan).with_list(checked)
+        members = {ref for row in checked.rows for ref in find_refs(scan.views, row.pixels)}
+        detections = (ref for landmark in fuse_views(scan.views).landmarks for ref in landmark.refs)
+        unlisted = locate_refs(scan.views, (ref for ref in detections if ref not in members))
+        checked = replace(checked, unlisted=unlisted)
+        scan = dataclasses.replace(scan, checked=checked, disagreement=None, contradicting_views=0)
+        return self._with_scan(scan)
+
+    def _with_scan(self, scan: ScanInput) -> Self:
+        scans = [scan if other.day == self.day else other for other in self.scans]
+        return self.track(scans, self.day)
+
+    def _locate(self, refs: Iterable[DetectionRef]) -> Pixels:
+        return locate_refs((view for scan in self.scans for view in scan.views), refs)
