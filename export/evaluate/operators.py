@@ -167,6 +167,7 @@ class _Check:
                     if self._is_own(refs, shown):  # It may still need to be measured here.
                         self.tried.remove((shown.id, self.view_id))
                     return
+        self.effort["taps"] += row is None  # Measure here.
         outline = self.measure(self.view_id, (x, y))
         is_circle = outline is None or outline.diameter_mm is None
         if is_circle:
@@ -191,7 +192,7 @@ class _Check:
     def _add_hidden(self) -> None:
         """Say that one is hidden. Of several missing ones, it is taken to be the largest."""
         missing = self.listed.missing
-        self.effort.update(taps=1 + (len(missing) > 1), extra_views=1)
+        self.effort.update(taps=2, extra_views=1)
         row = max(missing, key=lambda row: row.last_mm or -math.inf, default=None)
         self.corrected = self.corrected.add_hidden(row)
 

@@ -465,8 +465,7 @@ class Crew:
                 return False  # It is behind another fruit.
         needs_circle = self.orchard.rng.random() < 0.6
         self.walk.measurements = [None, outline] if needs_circle else [outline]
-        if check.tap(outline.center_px).circle is not None:
-            check.press(Control.CONFIRM)
+        check.measure(outline.center_px)
         return True
 
 

@@ -88,9 +88,16 @@ class Checker:
         return self.press(Control.REMOVE)
 
     def keep_hidden(self, number: int) -> CheckView:
-        """Say that one is hidden, and which one if the app asks."""
-        view = self.press(Control.HIDDEN)
-        return self.select(number) if self.model.is_busy else view
+        self.press(Control.HIDDEN)
+        return self.select(number)
+
+    def measure(self, point_px: tuple[float, float]) -> CheckView:
+        """Point at a fruit without a ring, and fit and use the circle if one is offered."""
+        self.press(Control.MEASURE)
+        self.tap(point_px)
+        if self.press(Control.CONFIRM).circle is not None:
+            self.press(Control.LARGER, Control.CONFIRM)
+        return self.view
 
 
 def open_check(

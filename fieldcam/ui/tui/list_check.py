@@ -24,7 +24,7 @@ from fieldcam.types.fruitlet_lists import (
     ListedFruitlet,
     ScanOutcome,
 )
-from fieldcam.types.results import TAP_RADIUS, PointPx, SpanPx, find_tapped, make_unsized
+from fieldcam.types.results import PointPx, SpanPx, find_tapped, make_unsized
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.text import check as text
 from fieldcam.ui.tui.text.walk import Band
@@ -44,6 +44,8 @@ from fieldcam.workflows.walk.messages import Measured
 CLOSE_UP_WIDTHS = 3.0
 """The side of the picture in which a circle is fitted, in widths of the first circle."""
 MIN_CIRCLE_PX = 12.0
+FINGER_REACH = 0.03
+"""A tap this near a ring means it, as a fraction of the picture's side. It is 1.5 mm on a phone."""
 POINTER_STEPS = 40
 """The key presses that move the crosshair across the picture. One moves a circle by a pixel."""
 
@@ -139,6 +141,8 @@ class _Fitting:
     pick: Pick | None
     measured: Measured | None = None
     """The answer for this circle, once it has come."""
+    is_fitted: bool = False
+    """Whether the operator has changed its width, which at first is only a guess."""
 
     @property
     def span_px(self) -> SpanPx:
@@ -196,7 +200,7 @@ class ListCheck:
         elif isinstance(step, _Fitting):
             self.place_circle(point_px, step.circle.major_px)
         elif isinstance(step, _Pointing):
-            self._measure(point_px, step.pick)
+            self._step = step if step.is_sent else _Pointing(point_px, step.pick)
         elif isinstance(target := self._find_target(point_px), DetectionRef):
             self._send(checks.include, self._shown, target)
         elif target is not None:
@@ -204,7 +208,7 @@ class ListCheck:
         elif step is not None:
             self._step = None
         else:
-            self._measure(point_px, None)
+            self._step = _Pointing(point_px, None)
 
     def select(self, number: int) -> None:
         """Act on a tap on the row of the fruitlet with a number."""
@@ -238,7 +242,8 @@ class ListCheck:
         _, side_px = step.window
         width_px = min(max(width_px, MIN_CIRCLE_PX), side_px)
         circle = Ellipse(_clip(center_px, step.window), width_px, width_px, 0.0)
-        self._step = _Fitting(step.window, circle, step.pick)
+        is_fitted = step.is_fitted or abs(width_px - step.circle.major_px) > 0.5
+        self._step = _Fitting(step.window, circle, step.pick, is_fitted=is_fitted)
         self._request_size()
 
     def on_measured(self, measured: Measured) -> None:
@@ -257,22 +262,29 @@ class ListCheck:
     # The steps.
 
     def _find_target(self, point_px: PointPx) -> int | DetectionRef | None:
-        """Return the number of the listed ring at a point, or the detection of the gray one."""
+        """Return the number of the listed ring at or beside a tap, or a gray ring."""
         photo = self._photo
         gray = list_unlisted(photo, self._listed)
         numbered = [fruitlet for fruitlet in photo.target if fruitlet.id in photo.numbers]
-        gaps_px: dict[int | DetectionRef, float] = {}
-        if (tapped := find_tapped([*numbered, *gray], point_px)) is not None:
-            target = photo.numbers.get(tapped.id) or DetectionRef(photo.id, tapped.id)
-            gaps_px[target] = math.dist(tapped.get_outline().center_px, point_px)
+        rings: dict[int | DetectionRef, Ellipse] = {}
         for row in self._listed.fruitlets:
-            outline = dict(row.expected).get(photo.id)
-            if not row.refs or outline is None:
-                continue
-            gap_px = math.dist(outline.center_px, point_px)
-            # A detected fruit comes first, unless the tap was on this ring's label.
-            if gap_px <= (0.0 if tapped else TAP_RADIUS * outline.major_px / 2):
-                gaps_px[row.number] = gap_px
+            if row.refs and (outline := dict(row.expected).get(photo.id)):
+                if outline.center_px == point_px:  # The tap was on this thin ring's label.
+                    return row.number
+                rings[row.number] = outline
+        tapped = find_tapped([*numbered, *gray], point_px)
+        for fruitlet in *numbered, *gray:
+            target = photo.numbers.get(fruitlet.id) or DetectionRef(photo.id, fruitlet.id)
+            if fruitlet is tapped:
+                return target
+            rings[target] = fruitlet.get_outline()
+
+        _, side_px = self._window
+        gaps_px = {}
+        for target, ring in rings.items():
+            gap_px = math.dist(ring.center_px, point_px) - ring.major_px / 2
+            if gap_px <= FINGER_REACH * side_px:
+                gaps_px[target] = gap_px
         return min(gaps_px, key=gaps_px.__getitem__, default=None)
 
     def _select_next(self, by: int) -> None:
@@ -341,13 +353,6 @@ class ListCheck:
         outline = Outline(photo.id, make_unsized(circle), photo.files.correction)
         self._send(checks.add_outline, outline)
 
-    def _add_hidden(self) -> None:
-        missing = self._listed.missing
-        if len(missing) > 1:
-            self._step = _Question.WHICH_HIDDEN
-        else:
-            self._send(checks.add_hidden, self._shown, missing[0].number if missing else None)
-
     def _open(self, step: _Step | None) -> None:
         self._step = step
 
@@ -410,7 +415,9 @@ class ListCheck:
 
         label = text.format_confirmation(listed, self._is_at_tree)
         confirm = partial(self._send, checks.confirm_list, self._shown, self._is_at_tree)
-        others = [Action(Control.HIDDEN, "One is hidden", self._add_hidden)]
+        others = [
+            Action(Control.HIDDEN, "One is hidden", partial(self._open, _Question.WHICH_HIDDEN))
+        ]
         if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
             others = [bare, reopen]
         elif listed.present and listed.ambiguity is None:
@@ -473,9 +480,14 @@ class ListCheck:
                 Control.CONFIRM, "It is bare", partial(self._send, checks.call_bare, shown)
             )
             return replace(view, band=band, main=(bare,))
+        if not (missing := self._listed.missing):
+            band = Band(Tone.ASK, "? HIDDEN", "Does the cluster have one more fruitlet?")
+            add = Action(Control.CONFIRM, "One more", partial(self._send, checks.add_hidden, shown))
+            return replace(view, band=band, main=(add,))
+        control = Control.CONFIRM if len(missing) == 1 else None
         choices = tuple(
-            Action(None, text.format_missing(row), partial(self.select, row.number))
-            for row in self._listed.missing
+            Action(control, text.format_missing(row), partial(self.select, row.number))
+            for row in missing
         )
         return replace(view, band=Band(Tone.ASK, "? HIDDEN", "Which one is hidden?"), main=choices)
 
@@ -506,24 +518,25 @@ class ListCheck:
         view = replace(view, sketch=replace(view.sketch, marks=marks), steps=(), caption="")
         if step.is_sent:
             return replace(view, band=Band(Tone.BUSY, "● MEASURING", "One moment."))
+        label = "Add here" if self._photo.capture.taken.is_phone else "Measure here"
         measure = partial(self._measure, step.point_px, step.pick)
         return replace(
             view,
             subject=(view.subject, step),
-            band=Band(Tone.ASK, "? POINT", "Tap the fruit, or move the crosshair onto it."),
-            main=(Action(Control.CONFIRM, "Measure here", measure),),
+            band=Band(Tone.ASK, "? POINT", "Put the crosshair on the fruit, or go back."),
+            main=(Action(Control.CONFIRM, label, measure),),
         )
 
     def _show_fitting(self, view: CheckView, step: _Fitting) -> CheckView:
-        sentence = "Fit the circle to its widest part."
+        sentence = "Resize the circle to its widest part."
         size = ""
         main: tuple[Action, ...] = ()
         outline = None if step.measured is None else step.measured.outline
-        if outline is not None:
+        if outline is not None and step.is_fitted:
             size = f"{outline.detection.diameter_mm:.1f} mm"
             use = partial(self._send, checks.add_outline, outline, step.pick)
             main = (Action(Control.CONFIRM, f"Use {size}", use),)
-        elif step.measured is not None:
+        elif outline is None and step.measured is not None:
             sentence = (
                 f"{step.measured.problem or 'It has no depth.'} Go back, and try another view."
             )

@@ -136,6 +136,26 @@ def test_gray_ring_joins_with_all_of_its_views(made: StoredWalk) -> None:
     assert (check.listed.next_step, check.listed.unaided) == (NextStep.DONE, 6)
 
 
+@pytest.mark.parametrize("angle_rad", [0.5, 2.6, 4.7])
+def test_tap_just_beside_a_ring_selects_it(made: StoredWalk, angle_rad: float) -> None:
+    check = open_check(scan(made, 0, ring()))
+    sketch = check.view.sketch
+    assert sketch.window is not None
+    for mark in sketch.marks.rings:
+        reach_px = mark.outline.major_px / 2 + 0.025 * sketch.window[1]
+        x, y = mark.outline.center_px
+        view = check.tap((x + reach_px * np.cos(angle_rad), y + reach_px * np.sin(angle_rad)))
+        assert view.chosen == int(mark.text)
+
+
+def test_touches_on_the_foliage_measure_and_store_nothing(made: StoredWalk) -> None:
+    check = open_check(scan(made, 0, ring()))
+    entries = made.season.entries
+    for _ in range(2):
+        assert check.tap((5.0, 5.0)).sketch.marks.crosshair_px == (5.0, 5.0)
+    assert made.season.entries == entries
+
+
 def test_wild_outline_of_an_unsized_fruit_takes_no_tap_beside_it() -> None:
     wild = replace(made_fruitlet(0, (100.0, 100.0), None), outline=Ellipse((130, 100), 200, 90, 0))
     assert find_tapped([wild], (160.0, 100.0)) is None
@@ -226,8 +246,7 @@ def test_one_tap_replaces_a_wrong_cluster_but_no_earlier_statement(made: StoredW
 
 def test_circled_fruitlet_stays_when_a_gray_ring_changes_the_cluster(made: StoredWalk) -> None:
     check = open_with_circle(scan(made, 0, [*ring(without=2), *NEIGHBORS]), ring()[2])
-    check.tap(outline_in(check, ring()[2]).center_px)
-    check.press(Control.CONFIRM)
+    check.measure(outline_in(check, ring()[2]).center_px)
     tap_sphere(check, NEIGHBORS[0])
     assert NEIGHBORS[0].id in list_ids(check.listed)
     assert [row.diameter_mm for row in check.listed.fruitlets if row.is_circled] == [7.5]
@@ -325,9 +344,12 @@ def test_hidden_keeps_or_adds_a_fruitlet_and_asks_for_one_view(
     check = open_check(scan(made, 4, spheres, range(-40, 41, 10)))
     assert check.listed.next_step not in MOVES
     check.press(Control.HIDDEN)
+    assert check.listed.present == shown
     if numbers:
         assert [label.split()[0] for label in check.labels] == numbers
         check.select(6)
+    else:
+        check.press(Control.CONFIRM)
     assert check.listed.fruitlets[-1].presence is Presence.SEEN
     assert check.listed.present == shown + 1 and check.listed.next_step.is_move
     scan(made, 4, spheres, [55])
@@ -368,7 +390,11 @@ def test_circle_is_matched_between_visits_like_any_fruitlet(made: StoredWalk) ->
     scan(made, 0, ring())
     missed = later(ring())[2]
     check = open_with_circle(scan(made, 4, later(ring(without=2))), missed)
-    assert check.tap(outline_in(check, missed).center_px).circle is not None
+    check.tap(outline_in(check, missed).center_px)
+    assert check.press(Control.CONFIRM).circle is not None and not check.labels
+    check.tap(outline_in(check, missed).center_px)
+    assert not check.labels, "Nobody has fitted the circle yet."
+    check.press(Control.LARGER)
     assert check.labels == ["Use 8.4 mm"] and check.listed.present == 5
     check.press(Control.CONFIRM)
     (row,) = (row for row in check.listed.fruitlets if row.is_circled)
@@ -406,6 +432,7 @@ def test_fruit_that_cannot_be_measured_is_listed_without_a_size(made: StoredWalk
 
     check = open_check(scan(made, 0, ring(without=2)), measure=measure)
     check.tap(outline_in(check, ring()[2]).center_px)
+    check.press(Control.CONFIRM, Control.LARGER)
     assert not check.labels
     check.press(Control.DENY)
     assert (check.listed.count(Presence.SEEN), check.listed.present) == (1, 6)

@@ -167,9 +167,12 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
             await wait_for_band(page, "5 of 6")
             with patch.object(walk.analysis, "measure_at", measure):
                 await tap_photo(page, walk, missed)
+                await tap(page, "Measure here")
+                await wait_until(lambda: spans_px)
+                await page.locator("#circle").wait_for()
+                await drag(page, "#circle i", 12, -12)
                 await page.get_by_role("button", name="Use").wait_for()
                 await check_layout(page)
-                await drag(page, "#circle i", 12, -12)
                 await drag(page, "#circle", 10, 0)
                 await wait_until(lambda: len(spans_px) == 3)
                 first, wider, moved = spans_px

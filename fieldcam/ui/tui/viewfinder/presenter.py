@@ -29,7 +29,7 @@ from fieldcam.ui.tui.dialogs.basic import ConfirmDialog
 from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, format_count_question
 from fieldcam.ui.tui.keys import get_key_label
-from fieldcam.ui.tui.list_check import Action, CheckView, Control
+from fieldcam.ui.tui.list_check import Action, CheckView
 from fieldcam.ui.tui.screens.base import FullScreen, format_place
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
@@ -246,9 +246,7 @@ class PagePresenter:
         others = self._offer_actions(view.others, view)
         if view.band is None:
             menu = {
-                action.label: partial(self.screen.run_in_check, action.run)
-                for action in view.rare
-                if action.control is not Control.MEASURE  # A finger needs no crosshair.
+                action.label: partial(self.screen.run_in_check, action.run) for action in view.rare
             }
             more = partial(self._ask, MORE_BAND, {}, menu | dict(rare))
             others += (*buttons, self._offer("More", more, view.subject))
