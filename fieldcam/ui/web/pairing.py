@@ -44,6 +44,9 @@ class BrowserPairing:
         self.browser: PairedBrowser | None = None
         self.is_saved = True
         """Whether the paired browser will be remembered after a restart."""
+        self.was_link_reused = False
+        """Whether another browser has tried the last link after it was used."""
+        self._used_sha256 = ""
         self._lock = Lock()
         self._secret = ""
         self._issued_ns = 0
@@ -70,6 +73,7 @@ class BrowserPairing:
         with self._lock:
             self._secret = secrets.token_urlsafe(SECRET_BYTES)
             self._issued_ns = system.get_uptime_ns()
+            self.was_link_reused = False
 
     def is_valid(self, secret: str) -> bool:
         """Return whether a secret would pair a browser now."""
@@ -88,8 +92,16 @@ class BrowserPairing:
                 cookie = secrets.token_urlsafe()
             self.browser = PairedBrowser(address, _hash(cookie))
             self._secret = ""
+            self._used_sha256 = _hash(secret)
             self.is_saved = self._save()
             return cookie
+
+    def record_refusal(self, secret: str) -> bool:
+        """Note that a browser's secret was refused, and return whether another had used it."""
+        is_used = _matches(secret, self._used_sha256)
+        if is_used and not self.secret:
+            self.was_link_reused = True
+        return is_used
 
     def is_paired(self, cookie: str) -> bool:
         """Return whether a cookie is that of the paired browser."""

@@ -18,11 +18,12 @@ from aiohttp import WSCloseCode, WSMsgType, web
 from aiohttp.typedefs import Handler
 
 from fieldcam._util.crash_log import log_internal_error
+from fieldcam._version import __version__
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import encode_jpeg
 from fieldcam.ui.web.addresses import ListenAddress, is_local_host
 from fieldcam.ui.web.pairing import BrowserPairing
-from fieldcam.ui.web.protocol import Acknowledgment, PageUpdate, Renderer, Tap
+from fieldcam.ui.web.protocol import Acknowledgment, PageContent, PageUpdate, Renderer, Tap
 
 PAGE = "viewfinder.html"
 CONTENT_TYPES = {
@@ -40,7 +41,12 @@ HEADERS = {
     "X-Content-Type-Options": "nosniff",
 }
 NEW_CODE_HINT = "On the laptop, choose Viewfinder in the menu for a new code."
-BAD_LINK = f"This link is wrong, used or expired. {NEW_CODE_HINT}"
+BAD_LINK = f"This link is wrong or has expired. {NEW_CODE_HINT}"
+USED_LINK = f"Another browser has already used this link. {NEW_CODE_HINT}"
+OUTDATED = PageContent(
+    "#fff", "RELOAD", "fieldcam was updated. Reload this page.", is_outdated=True
+)
+"""All that a page of another version gets. One before 0.10.0 cannot reload itself."""
 COOKIE_LIFETIME_S = 365 * 86_400
 MAX_MESSAGE_BYTES = 1024
 MAX_HEADER_BYTES, MAX_HEADERS = 65_536, 48
@@ -237,7 +243,11 @@ class ViewfinderServer:
         """Return the page, whose script pairs. This changes nothing, because previews fetch it."""
         if self._pairing.is_valid(request.match_info["secret"]) or self._is_paired(request):
             return _read_static_file(PAGE)
-        return _refuse(403, BAD_LINK)
+        return self._refuse_link(request)
+
+    def _refuse_link(self, request: web.Request) -> web.Response:
+        is_used = self._pairing.record_refusal(request.match_info["secret"])
+        return _refuse(403, USED_LINK if is_used else BAD_LINK)
 
     async def _pair(self, request: web.Request) -> web.Response:
         """Exchange the link's secret for a cookie, and disconnect any other browser."""
@@ -245,7 +255,7 @@ class ViewfinderServer:
         secret = request.match_info["secret"]
         cookie = self._pairing.redeem(secret, self.address, self._read_cookie(request))
         if cookie is None:
-            return response if self._is_paired(request) else _refuse(403, BAD_LINK)
+            return response if self._is_paired(request) else self._refuse_link(request)
         for viewer in self._viewers:
             if not self._is_paired(viewer.request):
                 _abort(viewer.request.protocol)
@@ -312,6 +322,9 @@ class ViewfinderServer:
                 await viewer.has_update.wait()
                 viewer.has_update.clear()
                 assert self._update is not None
+                if viewer.request.query.get("version") != __version__:
+                    await viewer.websocket.send_str(msgspec.json.encode(OUTDATED).decode())
+                    continue
                 frame = self._update.frame
                 if frame is not None and frame is not sent_frame:
                     sent_frame = frame
@@ -331,6 +344,7 @@ async def _serve_static_file(request: web.Request) -> web.Response:
 
 def _read_static_file(name: str) -> web.Response:
     text = (files("fieldcam.ui.web") / "static" / name).read_text(encoding="utf-8")
+    text = text.replace("$VERSION", __version__)
     return web.Response(text=text, content_type=CONTENT_TYPES[name], headers=HEADERS)
 
 

@@ -14,7 +14,7 @@ from playwright.async_api import Page
 from support.factories.clusters import CAMERA, Pose, Sphere, later, made_view, ring
 from support.factories.cues import make_preview
 from support.factories.results import encoded
-from support.viewfinder import LANDSCAPE, LAPTOP, PORTRAIT, open_chromium, wait_until
+from support.viewfinder import LANDSCAPE, LAPTOP, PORTRAIT, open_chromium, pair_client, wait_until
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
 from textual._context import active_app
@@ -27,6 +27,7 @@ from fieldcam.types.serialization import EncodedResult
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
+from fieldcam.ui.tui.widgets.basic import PlainText
 from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.ui.web.server import ViewfinderServer
 from fieldcam.workflows.walk.live_walk import LiveWalk
@@ -173,6 +174,7 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
                 await drag(page, "#circle i", 12, -12)
                 await page.get_by_role("button", name="Use").wait_for()
                 await check_layout(page)
+                await pinch(page)
                 await drag(page, "#circle", 10, 0)
                 await wait_until(lambda: len(spans_px) == 3)
                 first, wider, moved = spans_px
@@ -201,6 +203,62 @@ async def drag(page: Page, selector: str, right_px: float, down_px: float) -> No
         ("touchEnd", []),
     ):
         await session.send("Input.dispatchTouchEvent", {"type": kind, "touchPoints": points})
+
+
+async def pinch(page: Page) -> None:
+    """Spread two fingers on the circle, which must not move it."""
+    box = await page.locator("#circle").bounding_box()
+    assert box is not None
+    x, y = box["x"] + box["width"] / 2, box["y"] + box["height"] / 2
+    session = await page.context.new_cdp_session(page)
+    for kind, reach_px in ("touchStart", 10), ("touchMove", 60), ("touchEnd", 0):
+        points = [{"x": x + side * reach_px, "y": y} for side in (-1, 1) if reach_px]
+        await session.send("Input.dispatchTouchEvent", {"type": kind, "touchPoints": points})
+    assert await page.locator("#circle").bounding_box() == pytest.approx(box, abs=1)
+
+
+def test_lost_picture_is_requested_again_and_an_old_page_reloads(walk: WalkHarness) -> None:
+    async def use() -> None:
+        async with open_chromium() as page, run_app(walk, page):
+            await page.locator("#photos .tappable").wait_for()
+            await page.route("**/pictures/*", lambda route: route.abort(), times=1)
+            async with page.expect_response("**/pictures/*"):
+                await tap(page, "▶")
+            await page.locator("#photos .tappable").wait_for()
+            with patch("fieldcam.ui.web.server.__version__", "9.9"):
+                await page.wait_for_event("load")
+                await wait_for_band(page, "CHECK")
+
+    asyncio.run(use())
+
+
+def test_old_browser_and_used_link_are_explained(walk: WalkHarness) -> None:
+    async def use() -> None:
+        async with open_chromium() as old:
+            await old.add_init_script("delete AbortSignal.timeout")
+            async with run_app(walk, old):
+                assert "Safari 16" in await old.locator("#reason").inner_text()
+                async with pair_client(old.url):
+                    await old.reload()
+                assert "already used" in await old.content()
+                line = active_app.get().screen.query_one("#viewfinder", PlainText)
+                await wait_until(lambda: "already used" in str(line.content))
+
+    asyncio.run(use())
+
+
+def test_page_opens_no_socket_until_the_app_answers(walk: WalkHarness) -> None:
+    async def use() -> None:
+        sockets: list[object] = []
+        async with open_chromium() as page:
+            async with run_app(walk, page):
+                await wait_for_band(page, "CHECK")
+            page.on("websocket", lambda socket: sockets.append(socket))
+            for _ in range(3):
+                await page.wait_for_event("requestfailed")
+        assert not sockets
+
+    asyncio.run(use())
 
 
 def test_retake_asks_first_and_can_be_undone(walk: WalkHarness) -> None:

@@ -147,6 +147,8 @@ class Viewfinder:
             return f"Viewfinder: {problem} {format_menu_hint('Viewfinder')} for a new code."
         if not self._pairing.is_saved:
             return "The viewfinder's pairing could not be saved. Pair it again after a restart."
+        if self._pairing.was_link_reused:
+            return f"Viewfinder: The link was already used. {format_menu_hint('Viewfinder')} again."
         if self._pairing.has_expired and not self._server.has_viewers:
             return f"Viewfinder: The link has expired. {format_menu_hint('Viewfinder')} again."
         if self.link and not self._server.has_viewers:

@@ -1,5 +1,8 @@
 // Displays what the app sends, and returns the tokens of taps. protocol.py describes the messages.
 
+// The server fills this in.
+const VERSION = "$VERSION";
+const PICTURE_RETRY_MS = 1000;
 const HEARTBEAT_TIMEOUT_MS = 2000;
 const RECONNECT_MS = 500;
 const PAIRING_TIMEOUT_MS = 5000;
@@ -17,6 +20,7 @@ const clip = (fraction) => Math.min(Math.max(fraction, 0), 1);
 const percent = (fraction) => `${100 * fraction}%`;
 let socket = null;
 let watchdog = 0;
+let attempt = 0;
 let circle = null;
 let drag = null;
 
@@ -74,6 +78,12 @@ function createStep({ label, token, caption }) {
 
 function createPicture({ name, caption }) {
   const image = Object.assign(new Image(), { alt: caption, draggable: false });
+  image.onerror = () => {
+    const failed = image.src;
+    setTimeout(() => {
+      if (image.isConnected && image.src === failed) image.src = failed;
+    }, PICTURE_RETRY_MS);
+  };
   if (name) image.src = `/pictures/${name}`;
   return create("figure", "", create("figcaption", "", caption), image);
 }
@@ -115,7 +125,7 @@ function showPhotos(photos) {
     image.key = name + token;
     label.textContent = image.alt = caption;
     image.onload = () => makeTappable(image, token, (event) => locateIn(image, event).map(clip));
-    if (image.src.endsWith(`/${name}`) && image.complete) {
+    if (image.src.endsWith(`/${name}`) && image.complete && image.naturalWidth) {
       image.onload();
     } else {
       makeTappable(image, "");
@@ -134,8 +144,14 @@ function drawCircle() {
   Object.assign(byId("circle").style, style);
 }
 
+// A second finger is ignored, and cancels the drag, because the first was a part of a pinch.
 function startDrag(event) {
-  if (!circle) return;
+  if (drag && !event.isPrimary) {
+    circle = drag.start;
+    drag = null;
+    drawCircle();
+  }
+  if (!circle || !event.isPrimary) return;
   const isOnHandle = [...byId("circle").children].some((handle) => {
     const box = handle.getBoundingClientRect();
     const [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
@@ -244,17 +260,26 @@ async function pair() {
   connect();
 }
 
-function connect() {
+async function connect() {
   if (document.hidden || document.prerendering) return;
   if (location.pathname !== "/") return pair();
-  const current = new WebSocket(`ws://${location.host}/ws`);
+  const ownAttempt = attempt;
+  const isServed = await isPageServed();
+  if (ownAttempt !== attempt) return;
+  if (!isServed) return reconnect();
+  const current = new WebSocket(`ws://${location.host}/ws?version=${VERSION}`);
   let drawing = Promise.resolve();
   current.onmessage = ({ data }) => {
     if (data instanceof Blob) {
       drawing = drawing.then(() => showFrame(data)).catch(console.error);
       return;
     }
-    showContent(JSON.parse(data));
+    const content = JSON.parse(data);
+    if (content.is_outdated) {
+      disconnect();
+      return location.reload();
+    }
+    showContent(content);
     byId("offline").hidden = true;
     restartWatchdog();
     drawing.then(() => current.send(JSON.stringify({ type: "ack" })));
@@ -266,6 +291,7 @@ function connect() {
 }
 
 function disconnect() {
+  attempt += 1;
   byId("offline").hidden = false;
   // Controls that come back are guarded again, and pictures that were cut off load again.
   for (const list of document.querySelectorAll("#rows, #photos, #steps, #choices, footer div")) {
@@ -281,7 +307,6 @@ function disconnect() {
 function reconnect() {
   disconnect();
   watchdog = setTimeout(connect, RECONNECT_MS);
-  if (location.pathname === "/") showRefusal();
 }
 
 function waitForTap() {
@@ -289,25 +314,34 @@ function waitForTap() {
   setText("reason", "The viewfinder is open in other tabs. Tap here to use this one.");
 }
 
-// A WebSocket does not reveal why it was refused.
-async function showRefusal() {
+// A WebSocket does not reveal why it was refused, and Firefox delays one after failed attempts.
+async function isPageServed() {
   try {
     const response = await fetch("/", { signal: AbortSignal.timeout(HEARTBEAT_TIMEOUT_MS) });
     setText("reason", response.ok ? "" : await response.text());
+    return response.ok;
   } catch {
     setText("reason", "");
+    return false;
   }
 }
 
-// Timers stand still while a phone is locked, so the content may be old when it wakes.
-for (const change of ["visibilitychange", "prerenderingchange"]) {
-  document.addEventListener(change, reconnect);
+function start() {
+  setText("problem", "No connection");
+  setText("reason", "");
+  // Timers stand still while a phone is locked, so the content may be old when it wakes.
+  for (const change of ["visibilitychange", "prerenderingchange"]) {
+    document.addEventListener(change, reconnect);
+  }
+  byId("offline").onclick = reconnect;
+  Object.assign(byId("stage"), {
+    onpointerdown: startDrag,
+    onpointermove: continueDrag,
+    onpointerup: endDrag,
+    onpointercancel: endDrag,
+  });
+  connect();
 }
-byId("offline").onclick = reconnect;
-Object.assign(byId("stage"), {
-  onpointerdown: startDrag,
-  onpointermove: continueDrag,
-  onpointerup: endDrag,
-  onpointercancel: endDrag,
-});
-connect();
+
+// In an older browser, the page keeps its first text, which names the versions that it needs.
+if (AbortSignal.timeout && CSS.supports("width", "1cqw")) start();
