@@ -32,9 +32,9 @@ from fieldcam.growth.visits import MIN_CLUSTERS, group_visits
 from fieldcam.growth.warnings import (
     ForecastWarning,
     WarningCode,
-    check_date_order,
     check_inputs,
     check_measurements,
+    check_shrinkage,
 )
 from fieldcam.types import BlockRecord, SprayRecord
 
@@ -199,7 +199,7 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
     tagged = len(forecast.baseline.clusters)
     judged = forecast.judged_clusters
     rated = forecast.growth
-    yield from check_date_order(forecast)
+    yield from check_shrinkage(forecast)
     lists = forecast.tally
     if forecast.set_pct is None and forecast.reference is not None:
         yield ForecastWarning(WarningCode.NO_FORECAST)

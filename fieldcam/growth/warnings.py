@@ -20,6 +20,9 @@ from fieldcam.types import BlockRecord, Setting
 
 MAX_SHRUNK_MM = 1.0
 """A larger shrinkage of a cluster's median fruitlet exceeds any measurement error."""
+CLEARLY_SHRUNK_MM, MAX_SHRUNK_FRACTION = 0.5, 0.1
+"""Typos and caliper errors make fewer of the larger fruitlets shrink by this much."""
+MIN_COMPARED = 100
 MIN_FRUITLETS = 2
 """The minimum number of fruitlets for a conclusion about a whole cluster."""
 CHANCE_MATCH_FRACTION = 0.25
@@ -64,6 +67,7 @@ class WarningCode(StrEnum):
     TOO_FEW_FRUITLETS = "too_few_fruitlets"
     TOO_FEW_RATES = "too_few_rates"
     DATES_OUT_OF_ORDER = "dates_out_of_order"
+    OTHER_FRUIT = "other_fruit"
     SHORT_INTERVAL = "short_interval"
     SMALL_FRUITLETS = "small_fruitlets"
     UNKNOWN_REFERENCE = "unknown_reference"
@@ -105,8 +109,8 @@ def check_dates(days: Sequence[date], today: date | None) -> Iterator[ForecastWa
     yield from warn_of(WarningCode.LONG_INTERVAL, sorted({day for gap in gaps for day in gap}))
 
 
-def check_date_order(forecast: Forecast) -> Iterator[ForecastWarning]:
-    """Yield an obstacle if even the largest fruitlets shrank from one visit to the next."""
+def check_shrinkage(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Yield an obstacle if the dates are out of order, or two visits measured other fruit."""
     block = forecast.block
     first = forecast.baseline.first
     last = forecast.end.first
@@ -116,6 +120,21 @@ def check_date_order(forecast: Forecast) -> Iterator[ForecastWarning]:
         if len(largest) == REFERENCE_COUNT and median(a - b for a, b in largest) > MAX_SHRUNK_MM:
             yield ForecastWarning(WarningCode.DATES_OUT_OF_ORDER, (before.first, after.first))
             return
+        if _are_unrelated(pairs):
+            yield ForecastWarning(WarningCode.OTHER_FRUIT, (before.first, after.first))
+            return
+
+
+def _are_unrelated(pairs_mm: Sequence[tuple[float, float]]) -> bool:
+    """Return whether pairs of earlier and later sizes regress to the mean, as unrelated ones do.
+
+    Real fruitlets can shrivel too, but those are mostly the small ones.
+    """
+    has_shrunk = [before - after > CLEARLY_SHRUNK_MM for before, after in sorted(pairs_mm)]
+    half = len(has_shrunk) // 2
+    smaller = sum(has_shrunk[:half])
+    larger = sum(has_shrunk[half:])
+    return len(pairs_mm) >= MIN_COMPARED and larger > max(MAX_SHRUNK_FRACTION * half, 2 * smaller)
 
 
 def check_tree_settings(unusual: Mapping[Setting, Sequence[float]]) -> Iterator[ForecastWarning]:

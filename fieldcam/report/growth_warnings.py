@@ -121,6 +121,10 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "The fruitlets were smaller on {days[1]} than on {days[0]}.",
         "Check both dates.",
     ),
+    Code.OTHER_FRUIT: (
+        "Many large fruitlets shrank, so {days[0]} and {days[1]} may not be of the same fruit.",
+        "Check that both visits measured the same clusters, under the same numbers.",
+    ),
     Code.SHORT_INTERVAL: (
         "The visits are too close together to tell growth from measurement error.",
         "Measure again at least {limit:g} days after the earlier one.",

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import numpy as np
 import pytest
 from sample_records import FALLEN, made_block, made_fruitlet, on
 
@@ -155,3 +156,20 @@ def test_an_obstacle_is_a_warning_unless_the_recommendation_explains_it() -> Non
         for plan in (None, CropPlan(70, 100))
     )
     assert (without_plan, with_plan) == ([WarningCode.SPRAY_PENDING], [])
+
+
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize(("is_same", "stalled_mm"), [(True, 0.6), (True, -0.6), (False, 0.6)])
+def test_visits_of_other_fruit_get_no_advice(seed: int, is_same: bool, stalled_mm: float) -> None:
+    rng = np.random.default_rng(seed)
+    first_mm = rng.normal(7, 0.9, (70, 5))
+    second_mm = first_mm + rng.normal(np.where(rng.random((70, 5)) < 0.3, 3, stalled_mm), 0.3)
+    if not is_same:
+        rng.shuffle(second_mm)
+    fruitlets = [
+        made_fruitlet(tag, str(number), {0: size_mm, 4: float(second_mm[tag, number])})
+        for (tag, number), size_mm in np.ndenumerate(first_mm)
+    ]
+    report = compute_growth_report(made_block(fruitlets), plan=CropPlan(70, 50))
+    obstacle = report.recommendation.obstacle
+    assert (obstacle and obstacle.code) == (None if is_same else WarningCode.OTHER_FRUIT)
