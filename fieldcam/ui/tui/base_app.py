@@ -8,10 +8,11 @@ import asyncio
 import math
 import os
 import signal
+import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from threading import Lock
@@ -31,13 +32,22 @@ from textual.geometry import Region
 from textual.keys import _character_to_key
 from textual.message import Message
 from textual.screen import Screen
+from textual.signal import Signal
 from textual.timer import Timer
 from textual.widgets import Input
 from textual.worker import WorkerFailed
 
 from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
-from fieldcam.ui.tui.appearance import DARK, LIGHT, Appearance, Switch, load_switches, save_switches
+from fieldcam.ui.tui.appearance import (
+    DARK,
+    LIGHT,
+    Appearance,
+    ImageStyle,
+    Switch,
+    load_switches,
+    save_switches,
+)
 from fieldcam.ui.tui.contrast import Readable
 from fieldcam.ui.tui.readings import BURST_GAP_S, CURSOR_KEYS, KeyBurst
 from fieldcam.ui.tui.terminal import LINK, MIN_TIMED_CHARS
@@ -186,6 +196,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         self._stall_timer: Timer | None = None
         self.paint_callbacks: dict[Callable[[], None], Region] = {}
         """One-shot callbacks. The next terminal update calls those whose region it paints."""
+        self.cell_px_signal = Signal[tuple[int, int]](self, "cell_px")
+        """Publishes the size of a cell whenever the terminal's font has changed it."""
         for theme in (DARK, LIGHT):
             self.register_theme(theme)
         self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name
@@ -239,6 +251,17 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         driver.write(text if self.is_headless else LINK.stamp(text))
         driver.flush()
         return True
+
+    def on_resize(self) -> None:
+        """Read the size of a cell again. A new font changes it, but not the rows and columns."""
+        if self.appearance.image_style is not ImageStyle.SIXEL or system.IS_WINDOWS:
+            return
+        from fieldcam.ui.tui.posix_terminal import read_cell_px
+
+        cell_px = None if sys.__stdout__ is None else read_cell_px(sys.__stdout__.fileno())
+        if cell_px is not None and cell_px != self.appearance.cell_px:
+            self.appearance = replace(self.appearance, cell_px=cell_px)
+            self.cell_px_signal.publish(cell_px)
 
     def _display(self, screen: Screen[Any], renderable: RenderableType | None) -> None:
         """Update the terminal, and call the `paint_callbacks` of the regions that it paints.

@@ -46,11 +46,7 @@ def query_graphics() -> Graphics:
     keyboard = sys.stdin.fileno()
     screen = sys.stdout.fileno()
     answers = ""
-    cell_px = None
     with suppress(OSError, termios.error):
-        size = fcntl.ioctl(screen, termios.TIOCGWINSZ, bytes(8))
-        rows, columns, width_px, height_px = struct.unpack("4H", size)
-        cell_px = (width_px // columns, height_px // rows) if rows and columns else None
         settings = termios.tcgetattr(keyboard)
         tty.setcbreak(keyboard, termios.TCSANOW)
         try:
@@ -60,8 +56,18 @@ def query_graphics() -> Graphics:
         finally:
             termios.tcsetattr(keyboard, termios.TCSANOW, settings)
     LINK.has_answers = STATUS_OK in answers
-    found = Graphics.parse(answers, cell_px)
+    found = Graphics.parse(answers, read_cell_px(screen))
     return replace(found, has_sixel=found.has_sixel and _reaches_screen(os.environ))
+
+
+def read_cell_px(terminal: int) -> tuple[int, int] | None:
+    """Return the width and height of a cell as the kernel knows them now, or None."""
+    with suppress(OSError):
+        size = fcntl.ioctl(terminal, termios.TIOCGWINSZ, bytes(8))
+        rows, columns, width_px, height_px = struct.unpack("4H", size)
+        if 0 < columns <= width_px and 0 < rows <= height_px:
+            return width_px // columns, height_px // rows
+    return None
 
 
 def _reaches_screen(environ: Mapping[str, str]) -> bool:

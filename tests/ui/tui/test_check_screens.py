@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -11,6 +12,7 @@ from support.factories.states import live_frame
 from support.requests import SHOOT, apply
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
+from textual.events import Resize
 
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
@@ -21,6 +23,7 @@ from fieldcam.ui.tui.screens.check_screen import CheckScreen
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.viewfinder.presenter import CheckPresenter
 from fieldcam.ui.tui.widgets.basic import BigButton
+from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.messages import Done, Measured
 
@@ -169,3 +172,16 @@ def test_check_screen_leads_from_a_doubted_list_to_the_earlier_one(cluster: Revi
 
     cluster.photograph(cluster.visit, zigzag(), TURNED)
     drive(LARGE, script)
+
+
+def test_click_hits_its_ring_after_the_font_has_changed(incomplete: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        with patch("fieldcam.ui.tui.posix_terminal.read_cell_px", return_value=(13, 26)):
+            driven.app.post_message(Resize(driven.app.size, driven.app.size))
+            await driven.press("right", "left")
+        assert driven.app.screen.query_one("#check-picture", Picture).cell_px == (13, 26)
+        await driven.click_ring("#check-picture", "2")
+        assert driven.read("#headline") == "? NUMBER 2"
+
+    drive(LARGE, script, Appearance(ImageStyle.SIXEL))

@@ -334,13 +334,19 @@ class PixelPicture(DiagramPicture):
         self._is_due = False
 
     def on_mount(self) -> None:
-        """Watch for screens that cover this one, and for a theme that recolors a strip."""
+        """Watch for screens that cover this one, a theme that recolors a strip, and a new font."""
         self.app.theme_changed_signal.subscribe(self, lambda _: self._redraw())
         self.app.screen_change_signal.subscribe(self, lambda _: self._erase_if_covered())
+        self._owner.cell_px_signal.subscribe(self, self._rescale)
         if (screen := self._appearance.framebuffer) is not None:
             width, height = screen.size_px
             columns, rows = self.app.size
             self._true_cell_px = max(width // columns, 1), max(height // rows, 1)
+
+    def _rescale(self, cell_px: tuple[int, int]) -> None:
+        self._true_cell_px = cell_px
+        self._show(Drawn())
+        self._redraw()
 
     @property
     def can_show_strip(self) -> bool:
