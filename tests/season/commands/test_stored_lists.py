@@ -1,0 +1,322 @@
+"""The properties of a stored list, over three visits and two crews, through the view model."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from datetime import date, timedelta
+from itertools import count, permutations
+from pathlib import Path
+
+import numpy as np
+import pytest
+from support.checking import Checker, open_check
+from support.exchange import send_all
+from support.factories.clusters import FIRST_DAY, Pose, Sphere, made_view, ring, zigzag
+from support.factories.results import encoded
+from support.requests import apply, do, on, one_more
+from support.walks.stored import StoredWalk, raw_pair, small_store
+
+from fieldcam.season.commands.checks import add_outline
+from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.queries.checks import list_unchecked
+from fieldcam.season.queries.forecast import build_record, load_clusters
+from fieldcam.storage.journal import events
+from fieldcam.types import AnalysisResult, DetectionRef, Flag, Presence
+from fieldcam.types.checked_lists import Outline
+from fieldcam.types.fruitlet_lists import FruitletList
+from fieldcam.ui.tui.list_check import Control
+from fieldcam.workflows.importing.withdrawal import withdraw
+
+TAG = 11
+DAYS = 0, 4, 8
+RATE_MM_PER_DAY = 0.7
+ANGLES_DEG = 0, -30, 30
+OWN = ring((9, 8, 7.5, 8.5, 6.5))
+BESIDE = [Sphere(10 + k, ring()[k].center_mm * 0.8 + (62, 48, 5), 6.0 + k) for k in range(3)]
+"""A second cluster in the picture, which the app does not choose."""
+OUTLIER = Sphere(9, np.array([-42.0, -34.0, 10.0]), 7.0)
+OTHER = [replace(sphere, id=20 + sphere.id) for sphere in zigzag(14.0, 0.5)]
+
+
+def to_date(day: int) -> date:
+    return FIRST_DAY + timedelta(day)
+
+
+def detect(spheres: Sequence[Sphere], day: int, angle_deg: float) -> AnalysisResult:
+    grown = [
+        replace(
+            sphere,
+            diameter_mm=(sphere.diameter_mm or 0) + RATE_MM_PER_DAY * day,
+            center_mm=sphere.center_mm * (1 + 0.015 * day),
+        )
+        for sphere in spheres
+    ]
+    result = made_view("", grown, Pose(orbit_deg=angle_deg), has_depth_map=False).result
+    assert result.tag is not None
+    return replace(result, tag=replace(result.tag, id=TAG))
+
+
+class Crew:
+    """A laptop with one cluster."""
+
+    def __init__(self, walk: StoredWalk, first_seed: int) -> None:
+        self.walk = walk
+        self._seeds = count(first_seed)
+
+    def open(self, day: int) -> OpenVisit:
+        return OpenVisit(self.walk.store, self.walk.visit(day))
+
+    def circle(self, day: int, spheres: Sequence[Sphere], turn_deg: float = 0) -> list[str]:
+        """Store a complete pass, and return its captures."""
+        store = self.walk.store
+        pass_id = next(self._seeds)
+        keys = []
+        for _ in ANGLES_DEG:
+            pair = raw_pair(next(self._seeds))
+            saved = store.save(
+                pair, self.walk.visit(day), tag_expected=TAG, pass_id=pass_id, is_followed=True
+            )
+            keys.append(saved.key)
+        self.analyze(keys, day, spheres, turn_deg)
+        store.append(events.PassRecorded(self.walk.block, tuple(keys), True))
+        return keys
+
+    def analyze(
+        self, keys: Sequence[str], day: int, spheres: Sequence[Sphere], turn_deg: float = 0
+    ) -> None:
+        for key, angle_deg in zip(keys, ANGLES_DEG, strict=True):
+            self.walk.store.save_result(
+                key, encoded(detect(spheres, day, angle_deg + turn_deg)), 1.0
+            )
+
+    def withdraw(self, keys: Sequence[str]) -> None:
+        withdraw(self.walk.store, [self.walk.season.captures[key] for key in keys])
+
+    def check(self, day: int, is_at_tree: bool = False) -> Checker:
+        return open_check(self.open(day), is_at_tree=is_at_tree)
+
+    def load(self, day: int) -> FruitletList:
+        return self.walk.season.load_list(TAG, to_date(day))
+
+    def list_members(self, day: int) -> list[int]:
+        """Return the ID of each sphere on the tree, or -1 for a row that is in no photo."""
+        rows = (row for row in self.load(day).fruitlets if row.is_present)
+        return sorted(row.refs[0].detection if row.refs else -1 for row in rows)
+
+    def list_known_days(self) -> list[int]:
+        return [(day - FIRST_DAY).days for day in self.walk.season.load_lists(TAG).by_day]
+
+    def sync(self, other: "Crew") -> None:
+        send_all(self.walk.store, other.walk.store)
+        send_all(other.walk.store, self.walk.store)
+
+
+@pytest.fixture
+def ann(tmp_path: Path) -> Iterator[Crew]:
+    with small_store(tmp_path / "ann") as store:
+        yield Crew(StoredWalk(store), 0)
+
+
+@pytest.fixture
+def bob(tmp_path: Path, ann: Crew) -> Iterator[Crew]:
+    with small_store(tmp_path / "bob") as store:
+        send_all(ann.walk.store, store)
+        yield Crew(StoredWalk(store), 5000)
+
+
+def tap(check: Checker, sphere: Sphere) -> None:
+    check.tap_detection(DetectionRef(check.view.sketch.shown.id, sphere.id))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("order", list(permutations(DAYS)))
+def test_order_of_true_checks_changes_no_rate(ann: Crew, bob: Crew, order: Sequence[int]) -> None:
+    for day in DAYS:
+        ann.circle(day, OWN + BESIDE)
+    for crew, day in zip((ann, bob, ann), order, strict=True):
+        ann.sync(bob)
+        check = crew.check(day)
+        tap(check, BESIDE[0])
+        while check.listed.is_link_in_doubt:
+            check.press(Control.EARLIER)
+        check.press(Control.CONFIRM)
+    for day in DAYS[1:]:
+        rates = [row.rate_mm_per_day for row in ann.load(day).fruitlets]
+        assert rates == pytest.approx([RATE_MM_PER_DAY] * 3)
+    season = ann.walk.season
+    forecast_input = build_record(season, load_clusters(season)).fruitlets
+    assert [len(fruitlet.sightings) for fruitlet in forecast_input] == [3] * 3
+    assert not (list_unchecked(season) or season.conflicts)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_nothing_but_an_edit_changes_a_stored_list(
+    ann: Crew, bob: Crew, is_confirmed: bool
+) -> None:
+    first = ann.circle(0, OWN + BESIDE)
+    failed = ann.circle(4, [])
+    good = ann.circle(4, OWN[:4], 8)
+    check = ann.check(4, is_at_tree=True)
+    check.keep_hidden(5)
+    check.remove(2)
+    check.press(*[Control.CONFIRM] * is_confirmed)
+    members = ann.list_members(4)
+    for disturb in (
+        lambda: ann.circle(8, OWN),
+        lambda: ann.analyze(failed, 4, OTHER),
+        lambda: ann.analyze(good, 4, [*OWN[:4], *BESIDE], 8),
+        lambda: bob.circle(4, OTHER, 15),
+        lambda: tap(bob.check(0), BESIDE[0]),
+        lambda: ann.withdraw(first),
+    ):
+        disturb()
+        ann.sync(bob)
+        assert ann.list_members(4) == bob.list_members(4) == members == [-1, 0, 1, 2]
+
+
+@pytest.mark.parametrize("first_mm", [13.0, 9.3])
+def test_only_the_last_circle_of_a_row_counts(ann: Crew, first_mm: float) -> None:
+    keys = ann.circle(0, OWN)
+    for key, angle_deg, size_mm in zip(keys, ANGLES_DEG, (first_mm, 8.8), strict=False):
+        (fruit,) = detect([replace(OWN[0], diameter_mm=size_mm)], 0, angle_deg).fruitlets
+        circle = Outline(key, replace(fruit, flags=(Flag.MANUAL,)), None, is_circle=True)
+        apply(ann.open(0), do(add_outline, circle))
+        assert [row.diameter_mm for row in ann.load(0).fruitlets if row.is_circled] == [size_mm]
+
+
+@pytest.mark.parametrize("is_at_tree", [False, True])
+def test_no_fall_follows_that_the_button_did_not_name(ann: Crew, is_at_tree: bool) -> None:
+    ann.circle(0, [*OWN, OUTLIER])
+    ann.circle(4, [*OWN[:4], OUTLIER])
+    ann.check(4, is_at_tree).press(Control.CONFIRM)
+    tap(ann.check(0), OUTLIER)
+    assert ann.load(4).count(Presence.FALLEN) == is_at_tree and ann.load(4).needs_check
+    ann.check(4).press(Control.CONFIRM)
+    assert ann.load(4).count(Presence.FALLEN) == is_at_tree and not ann.load(4).needs_check
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("odd_day", "answer", "known_days"),
+    [
+        (8, "deny", [0, 4]),
+        (8, "earlier", [0]),
+        (8, "bare", [0, 4, 8]),
+        (4, "deny", [0, 8]),
+        (4, "bare", [0, 4, 8]),
+    ],
+)
+def test_answer_drops_no_visit_that_was_not_shown(
+    ann: Crew, odd_day: int, answer: str, known_days: list[int]
+) -> None:
+    for day in DAYS:
+        ann.circle(day, OTHER if day == odd_day else OWN)
+        if day != odd_day:
+            ann.check(day, is_at_tree=True).press(Control.CONFIRM)
+    check = ann.check(odd_day)
+    earlier = check.view.earlier
+    assert earlier is not None and earlier.shown.capture.day == to_date(odd_day - 4)
+    check.press(Control(answer))
+    assert ann.list_known_days() == known_days
+    if answer == "deny":
+        check.press(Control.CONFIRM)
+        assert check.listed.may_be_bare and not check.listed.needs_check
+
+
+@pytest.mark.integration
+def test_lists_of_a_cluster_are_offered_oldest_first(ann: Crew) -> None:
+    for day in DAYS:
+        ann.circle(day, OTHER if day == 8 else OWN)
+        ann.check(day).remove(next(row.number for row in ann.load(day).fruitlets if row.refs))
+    assert list_unchecked(ann.walk.season) == [(TAG, to_date(day)) for day in DAYS]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("was_hidden", [False, True])
+def test_gained_fruit_needs_a_check_unless_it_was_hidden(ann: Crew, was_hidden: bool) -> None:
+    ann.circle(0, OWN[:4])
+    ann.check(0, is_at_tree=True).press(
+        *[Control.HIDDEN, Control.CONFIRM] * was_hidden, Control.CONFIRM
+    )
+    for day in DAYS[1:]:
+        ann.circle(day, OWN)
+        assert (ann.load(day).present, ann.load(day).needs_check) == (5, not was_hidden)
+    ann.check(4).press(Control.CONFIRM)
+    assert not list_unchecked(ann.walk.season)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("lift", ["answer", "count", "calipers"])
+def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) -> None:
+    ann.circle(0, [])
+    ann.check(0, is_at_tree=True).press(Control.CONFIRM)
+    ann.circle(4, OWN)
+    assert ann.list_known_days() == [0] and ann.load(4).needs_check
+    if lift == "answer":
+        ann.check(4).press(Control.SAME, Control.CONFIRM)
+    else:
+        counted = do(enter_count, TAG, to_date(4), 5)
+        apply(ann.open(4), counted if lift == "count" else on(1, enter_size, 1, 12.0))
+    assert ann.list_known_days() == [0, 4] and not ann.load(4).needs_check
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("correction", ["remove", "calipers", "own loop"])
+def test_correction_that_a_confirmation_did_not_know_needs_a_check(
+    ann: Crew, bob: Crew, correction: str
+) -> None:
+    ann.circle(0, OWN[:3] + BESIDE)
+    if correction == "own loop":
+        bob.circle(0, OWN[:3] + BESIDE, 8)
+        tap(bob.check(0), BESIDE[0])
+    else:
+        ann.sync(bob)
+    if correction == "remove":
+        ann.check(0).remove(2)
+    elif correction == "calipers":
+        apply(ann.open(0), one_more(7.0))
+    else:
+        ann.check(0).press(Control.CONFIRM)
+    bob.check(0).press(Control.CONFIRM)
+    ann.sync(bob)
+    assert ann.load(0) == bob.load(0) and ann.load(0).needs_check
+    ann.check(0).press(Control.CONFIRM)
+    assert not (ann.load(0).needs_check or ann.walk.season.conflicts)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_hidden", [False, True])
+def test_new_fruit_fills_a_hidden_row_or_else_needs_a_check(ann: Crew, is_hidden: bool) -> None:
+    ann.circle(0, OWN)
+    keys = ann.circle(4, OWN[:4])
+    ann.check(4).press(*[Control.HIDDEN, Control.CONFIRM] * is_hidden, Control.CONFIRM)
+    ann.analyze(keys, 4, OWN)
+    listed = ann.load(4)
+    assert (listed.present, listed.needs_check) == (4 + is_hidden, not is_hidden)
+    assert all(row.rate_mm_per_day for row in listed.fruitlets if row.is_present)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_import", [False, True])
+def test_replaced_list_says_so_and_can_be_restored(ann: Crew, is_import: bool) -> None:
+    ann.circle(0, OWN)
+    keys = ann.circle(4, OWN if is_import else OTHER)
+    ann.check(4).remove(next(row.number for row in ann.load(4).fruitlets if row.refs))
+    members = ann.list_members(4)
+    if is_import:
+        ann.withdraw(keys)
+    ann.circle(4, OWN, 8)
+    assert (ann.load(4).present, ann.load(4).disagreements) == (5, ("replaced",))
+    ann.check(4).press(Control.REOPEN)
+    assert (ann.list_members(4), ann.load(4).used) == (members, tuple(keys))
+
+
+def test_caliper_size_stays_with_its_fruit_when_the_labels_change(ann: Crew) -> None:
+    first = ann.circle(0, OWN)
+    ann.circle(4, OWN)
+    apply(ann.open(4), on(3, enter_size, 3, 11.0))
+    ann.analyze(first, 0, OWN[1:])
+    (row,) = (row for row in ann.load(4).fruitlets if row.diameter_mm == 11.0)
+    assert (row.number, row.refs[0].detection, ann.load(4).is_changed) == (3, 1, False)
