@@ -86,6 +86,7 @@ def match_visit(
     reconstruction: Reconstruction,
     days: int,
     confirmed: Mapping[int, int | None],
+    hidden_count: int = 0,
 ) -> VisitMatching:
     """Match the tracks' predictions to a reconstruction's landmarks.
 
@@ -96,6 +97,8 @@ def match_visit(
         days: The time since the reconstruction in which they were placed.
         confirmed: The operator's matches, from a landmark's index to a prediction's index. None
             means that the landmark is a new fruitlet, which must not be matched.
+        hidden_count: The fruitlets that were on the tree, but that no view has shown yet. Each may
+            be any of the landmarks, so it competes with the predictions.
     """
     landmarks = reconstruction.landmarks
     before = PointSet(
@@ -108,7 +111,10 @@ def match_visit(
         np.reshape([landmark.covariance_mm2 for landmark in landmarks], (-1, 3, 3)),
         reconstruction.tag,
     )
-    densities = np.array([_get_density_per_mm3(landmark, reconstruction) for landmark in landmarks])
+    new_per_mm3 = NEW_PER_MM3 + hidden_count * CHANCE_PER_MM3
+    densities = np.array(
+        [_get_density_per_mm3(landmark, reconstruction, new_per_mm3) for landmark in landmarks]
+    )
     prior_odds = np.outer(_compute_redetection_odds(predicted, reconstruction), 1 / densities)
     log_odds = _compute_growth_log_odds(predicted, landmarks) + np.log(prior_odds)
     log_odds += compare_visits(
@@ -128,7 +134,11 @@ def match_visit(
     spread = min(SPREAD_PER_DAY * days, 0.7)
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
     matching = match_points(before, now, log_odds, motion)
-    same_cluster = _compute_same_cluster_probability(matching, predicted, reconstruction)
+    if hidden_count:
+        # A density would let a few hidden fruitlets explain all the fruit of another cluster.
+        same_cluster = match_visit(predicted, tag, reconstruction, days, confirmed).same_cluster
+    else:
+        same_cluster = _compute_same_cluster_probability(matching, predicted, reconstruction)
     return VisitMatching(matching.probabilities, matching.pose, same_cluster)
 
 
@@ -174,7 +184,9 @@ def _compute_same_cluster_probability(
     return float(expit(log_odds + SAME_CLUSTER_LOG_ODDS))
 
 
-def _get_density_per_mm3(landmark: Landmark, reconstruction: Reconstruction) -> float:
+def _get_density_per_mm3(
+    landmark: Landmark, reconstruction: Reconstruction, new_per_mm3: float
+) -> float:
     """Return the density of unknown fruitlets at a landmark, against which a match must compete.
 
     A lower density makes a match likelier. It is lowest where the operator pointed. Elsewhere, it
@@ -184,7 +196,7 @@ def _get_density_per_mm3(landmark: Landmark, reconstruction: Reconstruction) -> 
     if landmark.is_manual:
         return POINTED_PER_MM3
     membership = reconstruction.membership.get(landmark, 0.0)
-    return 1 / (membership / NEW_PER_MM3 + (1 - membership) / NEIGHBOR_PER_MM3)
+    return 1 / (membership / new_per_mm3 + (1 - membership) / NEIGHBOR_PER_MM3)
 
 
 def _compute_growth_log_odds(

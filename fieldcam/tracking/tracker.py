@@ -541,7 +541,11 @@ class _Tracker:
                 constraints[column] = None
         predicted = [track.predict(self.scan.day) for track in tracks]
         days = (self.scan.day - last.day).days
-        return match_visit(predicted, reference.tag, reconstruction, days, constraints)
+        unplaced = (track for track in self.tracks if track.position is None)
+        hidden_count = sum(track.was_present(self.scan.day) for track in unplaced)
+        return match_visit(
+            predicted, reference.tag, reconstruction, days, constraints, hidden_count
+        )
 
     def _match_tracks(
         self, statements: _Statements, membership: Mapping[Landmark, float]

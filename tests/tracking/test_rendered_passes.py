@@ -246,3 +246,9 @@ def test_rates_lost_to_a_refused_pass_are_not_blamed_on_the_networks(
     counts = score_cluster(replace(clusters[0], scans=(first, replace(second, views=()))))
     assert counts["lost: no usable view on one day"] == counts["stayed"] > 0
     assert counts["trackable"] == 0
+
+
+def test_fruit_that_was_hidden_does_not_take_the_rate_of_a_photographed_one() -> None:
+    """Three of this cluster's six fruitlets are hidden on the first visit."""
+    (checked,) = check_all(load_loops("daylight", limit=8)[-1:], Operator.ATTENTIVE)
+    assert score_cluster(checked)["wrong"] == 0
