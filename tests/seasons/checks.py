@@ -10,6 +10,7 @@ Each message starts with the number of its invariant:
 6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
 7. A confirmation changes no member and no count, and adds no fall that its button did not name.
    An answer about two visits drops only one of them, and a stray touch can be taken back.
+8. Neither a new analysis nor the check of another visit changes a stored list's members.
 
 If the views alone cannot prevent a breach of the first three, it is counted as a `TrackerError`.
 """
@@ -91,6 +92,18 @@ def read_lists(season: StoredSeason, tag_id: int) -> dict[date, tuple[str, list[
     return lists
 
 
+def read_members(
+    orchard: Orchard, season: StoredSeason, tag_id: int
+) -> dict[date, Counter[Fruit | None]]:
+    """Return the fruit on each of a cluster's stored lists, with None for one in no photo."""
+    members = {}
+    for day, listed in season.load_lists(tag_id).all_by_day.items():
+        if listed.is_changed:
+            rows = (row for row in listed.fruitlets if row.is_present)
+            members[day] = Counter(identify_refs(orchard, season, tag_id, row.refs) for row in rows)
+    return members
+
+
 def check_stop(orchard: Orchard, stop: Stop, day: date) -> None:
     """Check what the route shows for a cluster whose photos have all been analyzed."""
     tag_id = stop.tag_id
@@ -144,6 +157,7 @@ def check_folder(orchard: Orchard, store: Store) -> Table:
             if stop.state.is_due or stop.state == "skipped":
                 assert not rows, f"2: {place} is {stop.state}, but has the rows {rows}"
                 assert stop.tag_id not in record.visited.get(day, ()), f"2: {place} has weight"
+                _check_stripped(orchard, season, record, stop.tag_id, day)
                 continue
             listed = shown.load_list(stop.tag_id)
             is_still_bare = stop.state == "bare" and not rows
@@ -155,6 +169,16 @@ def check_folder(orchard: Orchard, store: Store) -> Table:
     for tag_id in orchard.clusters:
         _check_rates(orchard, season, tag_id)
     return table
+
+
+def _check_stripped(
+    orchard: Orchard, season: StoredSeason, record: BlockRecord, tag_id: int, day: date
+) -> None:
+    """Check that the forecast allows for the unknown scan of a cluster that has lost all fruit."""
+    listed = season.load_list(tag_id, day)
+    is_last = all((day - known).days > 1 for known in season.load_lists(tag_id).by_day)
+    if is_last and listed.used and not (listed.is_interrupted or orchard.list_fruit(tag_id, day)):
+        assert (tag_id, day) in record.empty_scans, f"2: tag {tag_id} cannot be bare on {day}"
 
 
 def _list_sizes_mm(record: BlockRecord, tag_id: int, day: date) -> list[float]:

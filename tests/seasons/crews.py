@@ -1,4 +1,4 @@
-"""The crews of a simulated season. They make mistakes, but all of their answers are true."""
+"""The crews of a simulated season. They make mistakes, but answer truly when they look."""
 
 import math
 import re
@@ -15,6 +15,7 @@ from unittest.mock import patch
 
 from support.checking import Checker
 from support.factories.clusters import Pose
+from support.factories.results import encoded
 from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.hand import cover, stall
 from support.requests import SHOOT, Command, Request, ask, do
@@ -38,12 +39,19 @@ from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer
-from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ScanOutcome
 from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import
 from fieldcam.workflows.walk import messages
-from seasons.checks import check_folder, check_stop, identify, identify_refs, read_lists
+from seasons.checks import (
+    check_folder,
+    check_stop,
+    identify,
+    identify_refs,
+    read_lists,
+    read_members,
+)
 from seasons.equipment import BLURRED, DRIFTED, SD_MM, OrchardPhone, OrchardWalk, Scene
 from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
@@ -190,6 +198,8 @@ class Crew:
     def answer_or_postpone(self, tag_id: int) -> None:
         if self.orchard.happens(Behavior.NO_ANSWER, 0.1):
             self.tell(tag_id, "nobody checks the list")
+        elif self.orchard.happens(Behavior.BLIND_CONFIRMATION):
+            self._confirm_blindly(tag_id)
         elif self.orchard.happens(Behavior.LATE_ANSWER, 0.5):
             self._unanswered.append(tag_id)
         else:
@@ -201,6 +211,66 @@ class Crew:
         while self._unanswered:
             self._answer(self._unanswered.pop(0))
         self.quit()
+
+    def work_at_office(self) -> None:
+        """Analyze some scans again, and check some clusters from their first visit on."""
+        orchard = self.orchard
+        for tag_id in orchard.clusters:
+            if orchard.happens(Behavior.REPROCESSING):
+                with self._keeping_stored_lists(tag_id):
+                    self._reprocess(tag_id)
+            if self.day > FIRST_DAY and orchard.happens(Behavior.EARLIER_CHECK, 0.3):
+                self._check_all_visits(tag_id)
+        self.quit()
+
+    @contextmanager
+    def _keeping_stored_lists(self, tag_id: int, edited: date | None = None) -> Iterator[None]:
+        """Check that an action changes no stored list's members, except on the `edited` day."""
+        before = read_members(self.orchard, self.load_season(), tag_id)
+        yield
+        after = read_members(self.orchard, self.load_season(), tag_id)
+        for day in before.keys() - {edited}:
+            assert after.get(day) == before[day], f"8: the list of tag {tag_id} on {day} changed"
+
+    def _reprocess(self, tag_id: int) -> None:
+        """Give a cluster's stereo views new results, with other IDs and slightly other centers."""
+        self.tell(tag_id, "analyzes it again")
+        self.quit()
+        with self.laptop.opened() as store:
+            season = store.choose_season("North")
+            for capture in season.get_cluster(tag_id).captures:
+                if capture.result is None or capture.taken.is_phone:
+                    continue
+                result = season.load_result(capture.result)
+                detections = []
+                for index, detection in enumerate(reversed(result.fruitlets)):
+                    x, y = detection.center_px
+                    detections.append(replace(detection, id=index, center_px=(x + 1, y)))
+                store.save_result(
+                    capture.id, encoded(replace(result, fruitlets=tuple(detections))), 1.0
+                )
+
+    def _check_all_visits(self, tag_id: int) -> None:
+        orchard = self.orchard
+        for day in self.walk.state.season.load_lists(tag_id).all_by_day:
+            is_measured = orchard.get_expected(tag_id, day) is Expected.MEASURED
+            with patch.object(self, "day", day), self._keeping_stored_lists(tag_id, day):
+                if is_measured and self._shows_own_fruit(tag_id):
+                    self.tell(tag_id, "its list is checked on a later day")
+                    self._check_list(self.open_check(tag_id), tag_id)
+                    orchard.repaired.add((tag_id, day))
+
+    def _confirm_blindly(self, tag_id: int) -> None:
+        self.walk.deliver_results()
+        is_at_tree = self.works_at_tree and self.orchard.rng.random() < 0.5
+        check = self.open_check(tag_id, is_at_tree=is_at_tree)
+        if check.listed.used and check.view.find_action(Control.CONFIRM):
+            self.tell(tag_id, f"presses {check.labels} without looking")
+            self._confirm(check, tag_id)
+            if is_at_tree and not (
+                check.listed.present or self.orchard.list_fruit(tag_id, self.day)
+            ):
+                self.orchard.expected[tag_id, self.day] = Expected.BARE
 
     def mistype(self, tag_id: int) -> Pick | None:
         """Enter a size that is 2 mm too large on a repaired list, and return its row, if any."""
@@ -284,6 +354,8 @@ class Crew:
             if check.view.find_action(Control.CONFIRM):
                 check.press(Control.CONFIRM)
             return
+        if check.listed.ambiguity is Ambiguity.OTHER_CLUSTER:
+            check.press(Control.REOPEN)
         if orchard.happens(Behavior.UNDO) and not check.listed.is_confirmed:
             self._touch_by_accident(check, tag_id)
         for _ in range(MAX_CONFIRMATIONS):
@@ -307,7 +379,9 @@ class Crew:
         unaided = check.listed.unaided if check.listed.is_changed else None
         check.press(Control.CONFIRM)
         falls = {row.number for row in check.listed.missing if row.presence == "fallen"}
-        assert falls <= fallen | named, f"7: {label!r} made {falls} of tag {tag_id} fall"
+        assert falls <= fallen | named or label == "It is bare", (
+            f"7: {label!r} made {falls} of tag {tag_id} fall"
+        )
         after = {row.refs for row in check.listed.fruitlets if row.refs}
         assert after == before, f"7: confirming changed the members of tag {tag_id}"
         assert self.load_season().get_scan(tag_id, self.day).count == count, "7: it was a count"
@@ -464,7 +538,7 @@ class Crew:
             if ring.target is not None and gap_px < ring.outline.major_px:
                 return False  # It is behind another fruit.
         needs_circle = self.orchard.rng.random() < 0.6
-        self.walk.measurements = [None, outline] if needs_circle else [outline]
+        self.walk.measurements = [None, outline, outline] if needs_circle else [outline]
         check.measure(outline.center_px)
         return True
 

@@ -73,6 +73,11 @@ class Behavior(Enum):
     REPLACED_IMPORT = auto()
     WITHDRAWN_IMPORT = auto()
     WARNED_IMPORT = auto()
+    BLIND_CONFIRMATION = auto()
+    """The crew presses the large button without comparing the list with the tree."""
+    EARLIER_CHECK = auto()
+    """The crew checks the list of an earlier visit."""
+    REPROCESSING = auto()
 
 
 LARGE_BLOCK_BEHAVIORS = {
@@ -81,6 +86,9 @@ LARGE_BLOCK_BEHAVIORS = {
     Behavior.NO_ANSWER,
     Behavior.NO_DOUBT_ANSWERED,
     Behavior.SKIP,
+    Behavior.NEXT_DAY,
+    Behavior.BLIND_CONFIRMATION,
+    Behavior.EARLIER_CHECK,
     Behavior.WRONG_FIRST_VISIT,
 }
 """Those that can bias the advice. The others would only make a large block slow."""
@@ -161,7 +169,7 @@ class Orchard:
     mistaken: dict[ScanKey, tuple[Fruit, ...]] = field(default_factory=dict)
     """The fruit that a first visit took for the tag's cluster, which nobody noticed."""
     denied: set[ScanKey] = field(default_factory=set)
-    """The scans before one whose crew said that the last list was of another cluster."""
+    """The scans that a crew has marked as of another cluster, on a later visit."""
     errors: dict[TrackerError, set[ScanKey]] = field(default_factory=lambda: defaultdict(set))
 
     def __post_init__(self) -> None:
@@ -169,7 +177,7 @@ class Orchard:
         self.is_large = (self.seed + 1) % LARGE_BLOCK_EVERY == 0
         (self.equipment,) = rng.choices(list(Equipment), (11, 4, 5))
         self.behaviors = {behavior for behavior in Behavior if rng.random() < 0.5}
-        visits = 3 if rng.random() < 0.3 and not self.is_large else 2
+        visits = 3 if rng.random() < 0.3 else 2
         self.visits = [FIRST_DAY + timedelta(VISIT_INTERVAL_DAYS * k) for k in range(visits)]
         count = rng.choice((4, 4, 4, 5, 5, 6, 8))
         if self.is_large:

@@ -128,6 +128,8 @@ def _work(
         if mistyped is not None:
             crews[0].enter_true_size(mistyped)
         crews[0].answer_after_sync(tags[0])
+    crews[0].work_at_office()
+    if len(crews) > 1:
         _sync(crews, inbox)
     with crews[0].laptop.opened() as store:
         check_folder(orchard, store)
