@@ -87,7 +87,7 @@ class Disagreement(StrEnum):
     """What contradicts a person's statement. The list still counts, but needs a check."""
 
     CONFLICT = "conflict"
-    """Two people stored different lists without knowing of each other."""
+    """Two people changed the list or its views without knowing of each other."""
     REPLACED = "replaced"
     """A new pass or import has taken the place of a list that a person had touched."""
     NEW_FRUIT = "new_fruit"

@@ -26,9 +26,12 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
     """
     steps = _list_steps(visit)
     if (photo := _find_last_photo(visit, steps)) is not None:
-        visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
         label = "the photo"
         tag_id = photo.tag_id
+        scans = visit.now.visit.scans
+        if any(photo.id in scan.checked.views for scan in scans):  # Another crew has checked it.
+            label = "the photo, with the corrections of its list,"
+        visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
     elif steps:
         label = _undo_step(visit, steps[-1])
         tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.

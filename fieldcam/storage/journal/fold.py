@@ -48,6 +48,8 @@ CACHED_CAPTURES = 4096
 """About three blocks' worth."""
 
 Statements = tuple[Statement[Event], ...]
+Undos = tuple[tuple[Entry, Entry], ...]
+"""Each undone entry, with the one that undid it."""
 _ABOUT_FRUIT = events.FruitletEvent, events.CalipersFinished
 _by_order = attrgetter("entry.order")
 
@@ -80,7 +82,10 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
 
     captures, withdrawn = _fold_captures(active_entries, pending, days)
     void_entries = _find_void_entries(active_entries, captures, withdrawn, days)
-    clusters = _fold_clusters(captures.values(), withdrawn.values(), pending, days, void_entries)
+    list_undos = _find_list_undos(entries, undos, days)
+    clusters = _fold_clusters(
+        captures.values(), withdrawn.values(), pending, days, void_entries, list_undos
+    )
 
     # Drop the entries and the visits that are no longer active because captures were withdrawn.
     if void_entries:
@@ -386,12 +391,26 @@ def _find_emptied_visits(
     return emptied - {event.visit for event in catalog.facts.all(events.WalkOpened)}
 
 
+def _find_list_undos(
+    entries: Iterable[Entry], undos: Iterable[Entry], days: Mapping[EntryId, date]
+) -> dict[tuple[int, date], Undos]:
+    """Return the stored lists that were undone, by the tag and the day of their scan."""
+    undo_of = {undo.events[0].parent: undo for undo in undos}
+    by_scan: dict[tuple[int, date], Undos] = defaultdict(tuple)
+    for entry in entries:
+        event = entry.events[0] if entry.id in undo_of and entry.events else None
+        if isinstance(event, events.ListStored) and event.visit in days:
+            by_scan[event.tag_id, days[event.visit]] += ((entry, undo_of[entry.id]),)
+    return by_scan
+
+
 def _fold_clusters(
     captures: Iterable[Capture],
     withdrawn: Collection[Capture],
     pending: dict[Hashable, list[Statement[Event]]],
     days: Mapping[EntryId, date],
     void: Container[EntryId],
+    list_undos: Mapping[tuple[int, date], Undos],
 ) -> dict[int, Cluster]:
     """Build each tag's cluster, with a scan for each day that has a capture or a statement.
 
@@ -401,6 +420,7 @@ def _fold_clusters(
         pending: The statements by subject. Those about scans of known visits are removed from it.
         days: The date of each known visit, by ID.
         void: The entries to ignore, as from `_find_void_entries`.
+        list_undos: As from `_find_list_undos`.
     """
     captures_of: dict[tuple[int, date], list[Capture]] = defaultdict(list)
     for capture in sorted(captures, key=_get_order_in_scan):
@@ -424,8 +444,9 @@ def _fold_clusters(
         tag_id, day = key
         statements = tuple(sorted(statements_of[key], key=_by_order))
         scan_captures = tuple(captures_of[key])
+        undos = list_undos.get(key, ())
         scan = _fold_scan(
-            tag_id, day, scan_captures, statements, scans[tag_id], void_lists.get(key)
+            tag_id, day, scan_captures, statements, scans[tag_id], void_lists.get(key), undos
         )
         scans[tag_id] += (scan,)
     return {
@@ -453,6 +474,7 @@ def _fold_scan(
     statements: Statements,
     earlier: tuple[Scan, ...],
     withdrawn_list: CheckedList | None,
+    list_undos: Undos,
 ) -> Scan:
     """Build a scan, without the statements from before it was started again or called bare.
 
@@ -462,9 +484,18 @@ def _fold_scan(
     restarts = [
         statement.entry for statement in statements if isinstance(statement.event, events.Restarted)
     ]
+    lists = [
+        stored
+        for stored in Facts(statements).select(events.ListStored)
+        if stored.event.checked.rows
+    ]
     current = []
     for statement in statements:
         event = statement.event
+        if _is_zero_count(event) and any(
+            statement.entry.is_concurrent(stored.entry) for stored in lists
+        ):
+            continue  # It would hide the views, in which a person must now settle that conflict.
         is_retaken = isinstance(event, events.ListStored) and standing.isdisjoint(
             event.checked.views
         )
@@ -474,7 +505,10 @@ def _fold_scan(
     counts = Facts(tuple(current)).select(events.Counted)
     zero_counts = tuple(count.entry for count in counts if count.event.fruitlets == 0)
     corrected = frozenset(view.id for view in captures if _has_old_correction(view, facts))
-    scan = Scan(tag_id, day, captures, facts, zero_counts, corrected, withdrawn_list)
+    claims = (conflict.claims[0].event for conflict in facts.conflicts)
+    is_contested = any(isinstance(claim, events.ListStored) for claim in claims)
+    is_contested |= _is_list_crossed(statements, captures, list_undos)
+    scan = Scan(tag_id, day, captures, facts, zero_counts, corrected, withdrawn_list, is_contested)
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(
@@ -483,6 +517,34 @@ def _fold_scan(
         if not (isinstance(statement.event, _ABOUT_FRUIT) and called_bare.has_seen(statement.entry))
     )
     return replace(scan, facts=replace(facts, statements=remaining))
+
+
+def _is_zero_count(event: Event) -> bool:
+    return isinstance(event, events.Counted) and event.fruitlets == 0
+
+
+def _is_list_crossed(statements: Statements, captures: Iterable[Capture], undos: Undos) -> bool:
+    """Return whether a scan's last list rests on an edit or on views that another crew took back.
+
+    Its author must not have known of that.
+    """
+    if not (lists := Facts(statements).select(events.ListStored)):
+        return False
+    author = lists[-1].entry
+    checked = lists[-1].event.checked
+    if any(author.has_seen(edit) and not author.has_seen(undo) for edit, undo in undos):
+        return True
+    steps = []
+    for statement in statements:
+        is_denial = _is_zero_count(statement.event) and checked.rows
+        if is_denial or isinstance(statement.event, events.Restarted | events.Skipped):
+            steps.append(statement.entry)
+    for capture in captures:
+        if capture.id in checked.views:
+            steps += [excluded.entry for excluded in capture.facts.select(events.PassExcluded)]
+        elif capture.taken.retake_of in checked.views:
+            steps.append(capture.entry)
+    return any(map(author.is_concurrent, steps))
 
 
 def _has_old_correction(capture: Capture, scan_facts: Facts) -> bool:

@@ -178,9 +178,7 @@ def _build_input(scan: Scan, views: Mapping[EntryId, View]) -> ScanInput:
     """Return the tracker's input without the entries that a person gave by number."""
     loaded = {view.id: views[view.id] for view in scan.views if view.id in views}
     disagreement = None if scan.replaced_list is None else Disagreement.REPLACED
-    if any(
-        isinstance(conflict.claims[0].event, events.ListStored) for conflict in scan.facts.conflicts
-    ):
+    if scan.is_contested:
         disagreement = Disagreement.CONFLICT
     return ScanInput(
         scan.day,

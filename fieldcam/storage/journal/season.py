@@ -343,6 +343,8 @@ class Scan:
     """The captures whose list a person corrected before version 0.10.0."""
     withdrawn_list: CheckedList | None = None
     """The last stored list whose views were all withdrawn."""
+    is_contested: bool = False
+    """Whether the author of its last list did not know of a step that contradicts that list."""
     left_out: frozenset[EntryId] = frozenset()
     """The views that are not of its current attempt, as chosen by `attempts.py`."""
     contradicting_views: int = 0

@@ -308,7 +308,7 @@ def _hash_cluster(cluster: Cluster, tag_sizes_mm: tuple[float | None, ...]) -> s
         parts += (
             scan.day,
             scan.is_ready,
-            len(scan.facts.conflicts),
+            scan.is_contested,
             scan.replaced_list is None,
             scan.stored_list is None,
             entry_ids,
