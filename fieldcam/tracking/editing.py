@@ -80,7 +80,7 @@ class EditableList:
 
         Returns:
             The list and the fruit's number, or the unchanged list and None if the outline is of
-            another row than `number`, or would take a row's only detection away.
+            another fruit than `number`, or would take a row's only detection away.
         """
         checked = self._snapshot()
         used_ids = (other.detection.id + 1 for other in checked.outlines)
@@ -105,6 +105,9 @@ class EditableList:
             return self, None
         if owners:
             (owner,) = owners
+            both = {*find_refs(views, owner.pixels), *landmark.refs} - {ref}
+            if len(both) > len({other.view for other in both}):  # One photo shows them apart.
+                return self, None
             elsewhere = (pixel for pixel in owner.pixels if pixel[0] != view.id)
             outlined = replace(owner, pixels=(*elsewhere, *pixels), outline=outline)
             rows = tuple(outlined if row is owner else row for row in checked.rows)
@@ -152,15 +155,21 @@ class EditableList:
             elif row.presence is Presence.FALLEN:
                 absence = Absence.INFERRED_FALL
             missing.append(MissingRow(row.number, absence, self._locate(row.earlier_refs)))
-        is_complete = is_at_tree or self.scan.checked.is_bare
-        confirmation = Confirmation(self.listed.present, is_complete, tuple(missing))
+        present = self.listed.present
+        if is_at_tree:
+            checked = replace(checked, counted=present)
         if Disagreement.GAINED_FRUIT in self.listed.disagreements:
-            checked = replace(checked, accepts_gain=True)
-        return self._store(replace(checked, confirmation=confirmation))
+            checked = replace(checked, accepted_gain=self._count_new_rows())
+        confirmation = Confirmation(
+            present, checked.counted == present or self.scan.checked.is_bare
+        )
+        return self._store(replace(checked, confirmation=confirmation, missing=tuple(missing)))
 
     def confirm_none(self, is_bare: bool) -> Self:
         """Say that none of the fruit in the views is the cluster's, and whether it has none."""
-        checked = replace(self._snapshot(), rows=(), is_other_cluster=False, accepts_gain=False)
+        checked = replace(
+            self._snapshot(), rows=(), missing=(), is_other_cluster=False, accepted_gain=None
+        )
         return self._store(replace(checked, confirmation=Confirmation(0, is_bare)))
 
     def reopen(self) -> Self:
@@ -171,16 +180,24 @@ class EditableList:
         """Say that the list shows the same cluster as that of the day `listed.compared_with`."""
         checked = replace(self._snapshot(), same_cluster=self._locate(self.listed.numbers))
         if self.listed.is_confirmed:
-            checked = replace(checked, confirmation=self.scan.checked.confirmation)
+            stored = self.scan.checked
+            checked = replace(checked, confirmation=stored.confirmation, missing=stored.missing)
         if self.listed.ambiguity is Ambiguity.AFTER_BARE:
-            checked = replace(checked, accepts_gain=True)
+            checked = replace(checked, accepted_gain=self._count_new_rows())
         return self._store(checked)
 
     def mark_other_cluster(self) -> Self:
         """Say that the list is not of the tag's cluster, which makes its scan unknown."""
-        checked = self._snapshot()
+        checked = replace(self._snapshot(), missing=(), counted=None)
         rows = tuple(replace(row, is_added=False) for row in checked.rows)
         return self._store(replace(checked, rows=rows, same_cluster=(), is_other_cluster=True))
+
+    def _count_new_rows(self) -> int:
+        """Count the fruitlets on the tree that the last known visit did not see there."""
+        were_present = Presence.SIZED, Presence.SEEN
+        return sum(
+            row.is_present and row.before not in were_present for row in self.listed.fruitlets
+        )
 
     def _snapshot(self) -> CheckedList:
         """Return the list as it is shown, unconfirmed, without rows that only calipers give."""
@@ -188,13 +205,16 @@ class EditableList:
         _, stored = locate_rows(fuse_views(scan.views), scan)
         by_refs = {landmark.refs: row for landmark, row in stored.items()}
         rows = []
+        falls = []
         for row in self.listed.fruitlets:
+            earlier = self._locate(row.earlier_refs)
             if row.refs:
                 before = by_refs.get(row.refs, CheckedRow(is_added=scan.is_touched))
                 rows.append(replace(before, number=row.number, pixels=self._locate(row.refs)))
             elif row.presence is Presence.SEEN:
-                earlier = self._locate(row.earlier_refs)
                 rows.append(CheckedRow(row.number, is_added=True, earlier=earlier))
+            elif row.is_fall_stated and not scan.is_bare:
+                falls.append(MissingRow(row.number, Absence.STATED_FALL, earlier))
         numbers = (row.number for row in self.listed.fruitlets)
         return replace(
             scan.checked,
@@ -202,6 +222,7 @@ class EditableList:
             rows=tuple(rows),
             last_number=max([scan.checked.last_number, *numbers]),
             confirmation=None,
+            missing=tuple(falls),
         )
 
     def _add_row(

@@ -233,6 +233,8 @@ class _ActiveTrack:
 
     The visits do not add up, because the same tag and neighbors would mislead each of them.
     """
+    added_as: int | None = None
+    """Its number on the list to which a person added it, where it may have had no other name."""
     is_pinned: bool = False
     """Whether a person has entered something under its number, which then never changes."""
     is_ruled_out: bool = False
@@ -396,6 +398,13 @@ class _Tracker:
         track = self._get_track(number)
         return track if track is not None and track.position is None else None
 
+    def _find_unseen_track(self, number: int | None, earlier: Pixels) -> _ActiveTrack | None:
+        """Return the track of a hidden or missing row, even if a photo has shown it since."""
+        track = self._find_track(number, earlier)
+        if track is None and not earlier:
+            return next((added for added in self.tracks if added.added_as == number), None)
+        return track
+
     def _get_track(self, number: int | None) -> _ActiveTrack | None:
         return next((track for track in self.tracks if track.number == number), None)
 
@@ -412,23 +421,28 @@ class _Tracker:
         checked = self.scan.checked
         for row in checked.rows:
             if not row.pixels:
-                track = self._find_track(row.number, row.earlier)
+                track = self._find_unseen_track(row.number, row.earlier)
                 if track is None or track in statements.hidden:
                     track = self._start_track(row.number)
+                    track.added_as = row.number
                 statements.hidden.append(track)
-        for missing in checked.confirmation.missing if checked.confirmation else ():
-            if (track := self._find_track(missing.number, missing.earlier)) is not None:
+        for missing in checked.missing:
+            if (track := self._find_unseen_track(missing.number, missing.earlier)) is not None:
                 statements.absences[track] = missing.absence
 
     def _locate_entries(self, statements: _Statements) -> None:
         """Find the landmark or the track of each entry. A size without either gets its own row."""
         scan = self.scan
+        earlier_views = {view.id for earlier, _ in self.history for view in earlier.views}
         for entry in scan.entries:
             landmark = self.reconstruction.find_landmark(set(find_refs(scan.views, entry.pixels)))
             track = self._find_track(entry.number, entry.pixels)
             if entry.is_new and track is not None and track.visits:
                 track = None
             if landmark is not None:
+                other_mm = statements.entries.get(landmark, entry).diameter_mm
+                if other_mm not in (None, entry.diameter_mm) and scan.checked.confirmation is None:
+                    self.disagreements.add(Disagreement.CALIPERS)  # Two crews measured one fruit.
                 statements.entries[landmark] = entry
                 if entry.is_new or (track is not None and track not in statements.links.values()):
                     statements.links[landmark] = track
@@ -439,7 +453,8 @@ class _Tracker:
                 if not entry.pixels and (entry.known_views or self._get_track(entry.number)):
                     statements.untied.append(entry)
                     continue
-                if scan.views and self._get_track(entry.number):
+                was_unseen = entry.known_views and earlier_views.issuperset(dict(entry.pixels))
+                if scan.views and self._get_track(entry.number) and not was_unseen:
                     continue  # An equal number does not prove that it is the same fruit.
             if track is None and (entry.diameter_mm or scan.is_sheet):
                 track = self._start_track(entry.number)
@@ -605,6 +620,8 @@ class _Tracker:
             if row is not None:
                 matches[row] = column
                 is_swap |= np.outer(is_likely[:, column], is_likely[row])
+                if fits and not (is_likely[row].any() or is_likely[:, column].any()):
+                    continue  # This one fruit has moved far, and must not drag the others along.
             # Stating a match that is already certain changes neither the others nor the falls.
             if row is None or matching.probabilities[row, column] < MIN_MATCH_CONFIDENCE:
                 constraints[column] = row
@@ -612,8 +629,10 @@ class _Tracker:
 
         scores = np.maximum(matching.probabilities - MIN_MATCH_PROBABILITY, SWAP_SCORE * is_swap)
         scores[:, [landmark in statements.links for landmark in landmarks]] = 0
+        is_confirmed = self.scan.checked.confirmation is not None
         for row, track in enumerate(tracks):
-            has_fallen = statements.absences.get(track) is Absence.STATED_FALL
+            # While the list is open, adding a fruit takes back its fall.
+            has_fallen = is_confirmed and statements.absences.get(track) is Absence.STATED_FALL
             if row in matches or has_fallen or track in statements.hidden:
                 scores[row] = 0
         for row, column in np.transpose(linear_sum_assignment(scores, maximize=True)).tolist():
@@ -655,12 +674,13 @@ class _Tracker:
         pairs.update(zip(free, _sort_largest_first(unsized, day), strict=False))
 
         for landmark in new:
-            label = statements.rows.get(landmark, CheckedRow()).number
-            if label in self.reserved_numbers:
-                label = None
-            track = (
-                statements.links.get(landmark) or pairs.get(landmark) or self._start_track(label)
-            )
+            row = statements.rows.get(landmark, CheckedRow())
+            is_taken = row.number in self.reserved_numbers and not row.is_added
+            if known := statements.links.get(landmark) or pairs.get(landmark):
+                track = known
+            else:
+                track = self._start_track(None if is_taken else row.number)
+                track.added_as = row.number if row.is_added else None
             pairs[landmark] = track
             track.membership = max(track.membership, membership[landmark])
             # Geometry did not check this link to earlier visits, so only the operator is trusted.
@@ -809,13 +829,18 @@ class _Tracker:
         return None
 
     def _check_gain(self) -> None:
-        """Report photographed fruit that a complete list had ruled out, because none can appear."""
+        """Report fruit that a complete list had ruled out, because none can appear."""
         scan = self.scan
-        is_accepted = self._is_bare_lifted if self.is_bare else scan.checked.accepts_gain
+        present = (track for track in self.tracks if track.visits[scan.day].is_present)
+        new_count = sum(not track.was_present(scan.day) for track in present)
+        accepted_count = scan.checked.accepted_gain
+        is_accepted = accepted_count is not None and new_count <= accepted_count
+        if self.is_bare:
+            is_accepted = self._is_bare_lifted
         gain = 0
         for track in self.tracks:
             *earlier, today = track.visits.values()
-            if today.is_present and (is_accepted or today.entry_number or not today.refs):
+            if today.is_present and (is_accepted or today.entry_number):
                 track.is_ruled_out = False
             elif today.is_present and (track.is_ruled_out or self.is_bare):
                 gain += 1

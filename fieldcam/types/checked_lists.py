@@ -84,7 +84,6 @@ class Confirmation(msgspec.Struct, frozen=True, omit_defaults=True):
     """The number of fruitlets on the tree, with those that only a caliper entry lists."""
     is_complete: bool
     """Whether the cluster has no other fruit."""
-    missing: tuple[MissingRow, ...] = ()
 
 
 class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -100,6 +99,10 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
     last_number: Annotated[int, Meta(ge=0, le=999)] = 0
     """The highest number that the list has shown. No new row gets it, or a lower one."""
     confirmation: Confirmation | None = None
+    missing: tuple[MissingRow, ...] = ()
+    """The falls that a person stated and, on a confirmed list, its other absences."""
+    counted: Annotated[int, Meta(ge=0)] | None = None
+    """How many fruitlets a person confirmed at the tree. The office can vouch for as many again."""
     same_cluster: Pixels = ()
     """The detections of this list and an earlier one, if a person said that both are one cluster.
 
@@ -107,10 +110,15 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
     """
     is_other_cluster: bool = False
     """Whether a person said that these rows are not the tag's cluster."""
-    accepts_gain: bool = False
-    """Whether a person has accepted fruit that an earlier visit had ruled out."""
+    accepted_gain: Annotated[int, Meta(ge=0)] | None = None
+    """If a person has accepted fruit that an earlier visit had ruled out, how many were new."""
     search_after: Id | None = None
     """The scan's last usable view when a fruitlet was called hidden. One more view looks for it."""
+
+    @property
+    def accepts_gain(self) -> bool:
+        """Whether a person has accepted any fruit that an earlier visit had ruled out."""
+        return self.accepted_gain is not None
 
     @property
     def is_bare(self) -> bool:

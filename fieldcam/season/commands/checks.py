@@ -109,6 +109,8 @@ def store_list(
     for row in before.all_by_day[day].fruitlets:
         if row.refs and (number := numbers.get(row.refs[0], row.number)) != row.number:
             message += f" Number {row.number} is now {number}."
+        elif row.is_present and not row.refs and row.number in numbers.values():
+            message += f" It takes the place of the hidden number {row.number}."
     for other_day in after.unchecked:
         was_dropped = other_day in before.by_day and other_day not in after.by_day
         if other_day != day and (was_dropped or other_day not in before.unchecked):

@@ -243,8 +243,9 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
         visit: The visit.
         pick: The fruitlet.
         number: The number on its marker, which can differ from the pick's only for a photographed
-            fruitlet. If calipers measured that number on an earlier visit, the fruitlet is matched
-            with that one. Otherwise it is renumbered on all visits.
+            fruitlet. If calipers measured that number on an earlier visit, or if a new fruitlet
+            gets that of a missing one, the two are matched. Otherwise it is renumbered on all
+            visits.
         diameter_mm: Its caliper size, or None to record only the number.
     """
     season = visit.now.season
@@ -265,7 +266,8 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     days = season.get_cluster(tag_id).scans
     other = listed.find(number)
     was_calipered_before = any(number in season.load_sheet(tag_id, on) for on in days if on < day)
-    is_match = was_calipered_before and other is not None and other is not row
+    is_found_again = row.before is None and other in listed.missing
+    is_match = (was_calipered_before or is_found_again) and other is not None and other is not row
     # Otherwise, the row takes `number`, and any fruitlet that had that number takes the row's.
     swap = {number: row.number, row.number: number}
     elsewhere = []

@@ -12,12 +12,16 @@ from support.checking import Checker, open_check
 from support.exchange import send_all
 from support.factories.clusters import FIRST_DAY, Pose, Sphere, made_view, ring, zigzag
 from support.factories.results import encoded
-from support.requests import apply, do, on, one_more
+from support.requests import apply, do, on, one_more, pick
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
+from fieldcam.season.commands.captures import retake, start_again
 from fieldcam.season.commands.checks import add_outline
 from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import list_unchecked
 from fieldcam.season.queries.forecast import build_record, load_clusters
@@ -320,3 +324,124 @@ def test_caliper_size_stays_with_its_fruit_when_the_labels_change(ann: Crew) -> 
     ann.analyze(first, 0, OWN[1:])
     (row,) = (row for row in ann.load(4).fruitlets if row.diameter_mm == 11.0)
     assert (row.number, row.refs[0].detection, ann.load(4).is_changed) == (3, 1, False)
+
+
+def list_falls(listed: FruitletList) -> list[int]:
+    return [row.number for row in listed.fruitlets if row.is_fall_stated]
+
+
+def test_stated_falls_outlast_an_edit_until_the_fruit_is_added(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.circle(4, OWN[:4])
+    ann.check(4).remove(2)
+    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
+    ann.check(4).press(Control.REOPEN, Control.CONFIRM)
+    assert list_falls(ann.load(4)) == [2, 5] and ann.load(4).is_complete
+    ann.check(4).press(Control.REOPEN)
+    tap(ann.check(4), OWN[3])
+    assert list_falls(ann.load(4)) == [5] and ann.load(4).on_tree == 4
+
+
+def test_confirming_again_at_the_office_keeps_what_the_tree_ruled_out(ann: Crew) -> None:
+    keys = ann.circle(0, OWN[:4])
+    ann.check(0, is_at_tree=True).press(Control.CONFIRM)
+    ann.circle(4, OWN)
+    ann.analyze(keys, 0, OWN)
+    ann.check(0).press(Control.CONFIRM)
+    assert ann.load(4).needs_check
+
+
+def test_accepted_gain_does_not_cover_another_fruit(ann: Crew) -> None:
+    ann.circle(0, OWN[:4])
+    ann.check(0, is_at_tree=True).press(Control.CONFIRM)
+    ann.circle(4, OWN)
+    ann.check(4).press(Control.CONFIRM)
+    assert not ann.load(4).needs_check
+    ann.check(0).press(Control.REOPEN)
+    ann.check(0).remove(2)
+    ann.check(0, is_at_tree=True).press(Control.CONFIRM)
+    assert ann.load(4).needs_check
+
+
+def test_hidden_fruitlet_after_its_stated_fall_needs_a_check(ann: Crew) -> None:
+    for day, spheres in zip(DAYS, (OWN, OWN[:4], OWN[:4]), strict=True):
+        ann.circle(day, spheres)
+    ann.check(8).keep_hidden(5)
+    ann.check(8).press(Control.CONFIRM)
+    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
+    assert ann.load(8).needs_check
+
+
+@pytest.mark.parametrize("has_fallen", [False, True])
+def test_finding_a_hidden_fruitlet_keeps_later_statements(ann: Crew, has_fallen: bool) -> None:
+    keys = ann.circle(0, OWN[:4])
+    ann.check(0).press(Control.HIDDEN, Control.CONFIRM)
+    ann.circle(4, OWN[:4])
+    if not has_fallen:
+        ann.check(4).keep_hidden(5)
+    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
+    ann.analyze(keys, 0, OWN)
+    ann.check(0).press(Control.CONFIRM)
+    later = ann.load(4)
+    assert (len(later.fruitlets), later.on_tree, later.needs_check) == (5, 5 - has_fallen, False)
+
+
+@pytest.mark.parametrize("step", ["zero", "retake", "restart", "undo"])
+def test_step_that_crosses_another_crews_list_needs_a_check(
+    ann: Crew, bob: Crew, step: str
+) -> None:
+    ann.circle(0, OWN)
+    apply(ann.open(0), do(go_to, TAG))
+    ann.check(0).remove(2)
+    ann.sync(bob)
+    bob.check(0).press(Control.CONFIRM)
+    requests = {
+        "zero": do(enter_count, TAG, to_date(0), 0),
+        "retake": do(retake),
+        "restart": do(start_again),
+        "undo": do(undo_in_cluster, TAG),
+    }
+    apply(ann.open(0), requests[step], True)
+    if step in ("retake", "restart"):
+        ann.circle(0, OWN, 8)
+    ann.sync(bob)
+    assert ann.load(0).needs_check and bob.load(0).needs_check
+    bob.check(0).press(Control.CONFIRM)
+    assert bob.load(0).present and not bob.load(0).needs_check
+
+
+def test_two_crews_sizes_for_one_fruit_need_a_check(ann: Crew, bob: Crew) -> None:
+    ann.circle(0, OWN)
+    bob.circle(0, OWN[1:], 8)
+    apply(ann.open(0), on(2, enter_size, 2, 8.4, tag_id=TAG))
+    apply(bob.open(0), on(1, enter_size, 1, 9.4, tag_id=TAG))
+    ann.sync(bob)
+    assert ann.load(0).needs_check
+
+
+def test_calipered_member_stays_if_its_earlier_photos_lose_it(ann: Crew) -> None:
+    others = [*OWN[:3], OWN[4]]
+    keys = ann.circle(0, OWN)
+    ann.circle(4, others)
+    apply(ann.open(4), on(2, enter_size, 2, 11.3, tag_id=TAG))
+    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
+    ann.analyze(keys, 0, others)
+    assert ann.list_members(4) == [-1, 0, 1, 2, 4]
+
+
+def test_typing_a_missing_number_on_a_new_fruit_is_a_match(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.circle(
+        4, [*OWN[:4], replace(OWN[4], center_mm=ring()[5].center_mm + np.array([12, -4, 0]))]
+    )
+    apply(ann.open(4), on(6, enter_size, 5, 9.3, tag_id=TAG))
+    assert [row.rate_mm_per_day is not None for row in ann.load(4).fruitlets] == [True] * 5
+
+
+def test_rows_circle_on_an_unlisted_fruit_is_refused(ann: Crew) -> None:
+    keys = ann.circle(0, OWN)
+    ann.check(0).remove(2)
+    (other,) = detect([OWN[3]], 0, 0).fruitlets
+    circle = Outline(keys[0], replace(other, flags=(Flag.MANUAL,)), is_circle=True)
+    with pytest.raises(CommandRefusedError):
+        apply(ann.open(0), do(add_outline, circle, pick(ann.open(0), 1, TAG)))
