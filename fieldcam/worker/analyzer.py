@@ -20,7 +20,6 @@ from fieldcam.types import (
     Calibration,
     Detection,
     Expectation,
-    PixelFormat,
     SavedCapture,
     Settings,
     StereoPair,
@@ -143,15 +142,14 @@ class CaptureAnalyzer:
         """Decode, check and rectify a stereo pair, which needs neither networks nor other views."""
         raw = content.decode_pair(decode_stored)
         pair = demosaic_pair(raw)
-        is_yuyv = raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
         files = {
-            "left": (Path(content.saved.left.name), pair.left if is_yuyv else raw.left),
-            "right": (Path(content.saved.right.name), pair.right if is_yuyv else raw.right),
+            "left": (Path(content.saved.left.name), raw.left),
+            "right": (Path(content.saved.right.name), raw.right),
         }
         camera = self._get_camera(calibration, pair.size_px)
         pair = replace(
             pair,
-            torn=find_damaged_sides(files, has_all_bytes=is_yuyv),
+            torn=find_damaged_sides(files),
             other_camera=camera.differs_from(raw.serials),
             has_flash=raw.has_flash,
             is_one_frame=raw.pixel_format.is_side_by_side,

@@ -24,6 +24,7 @@ from fieldcam.storage.formats.images_raw import (
     validate_image,
 )
 from fieldcam.storage.formats.seams import has_seam
+from fieldcam.storage.formats.yuyv import has_zero_fill, is_shifted
 from fieldcam.types import BoolMask, Calibration, ImageU8, RawPair, SideBySideFrame
 from fieldcam.types.images import as_rgb, check_size, split_frame
 
@@ -163,24 +164,27 @@ def to_8_bits(image: npt.NDArray[np.uint16]) -> ImageU8:
     return np.asarray(np.rint(image * scale), np.uint8)
 
 
-def find_damaged_sides(
-    images: Mapping[str, tuple[Path, ImageU8]], has_all_bytes: bool = False
-) -> tuple[str, ...]:
+def find_damaged_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
     """Return the sides whose image is torn or lost data in transfer.
 
     Args:
-        images: The file path and (H, W) or (H, W, 3) image of each side, by its name.
-        has_all_bytes: Whether a driver counted the bytes. A saturated sky is then no gap.
+        images: The file path and image of each side, by its name. The images are (H, W) or
+            (H, W, 3), or the two (H, W, 2) halves of a YUYV frame, in order.
     """
+    halves = [image for _, image in images.values()]
+    if halves[0].shape[2:] == (2,):
+        # YUYV has tests of its own, because its saturated sky would pass for a gap.
+        frame = np.hstack(halves)
+        if has_zero_fill(frame) or is_shifted(frame):
+            return tuple(images)
+        return tuple(name for name, (_, half) in images.items() if has_seam(half[..., 0]))
 
     def has_gap(path: Path, image: ImageU8) -> bool:
         # An image that is not raw may have been rectified or cropped before it was stored.
         return has_hole(image) or (path.suffix.lower() in RAW_SUFFIXES and is_truncated(image))
 
     return tuple(
-        name
-        for name, (path, image) in images.items()
-        if has_seam(image) or (not has_all_bytes and has_gap(path, image))
+        name for name, (path, image) in images.items() if has_seam(image) or has_gap(path, image)
     )
 
 

@@ -38,9 +38,43 @@ def test_tear_is_found(photo: ImageU8, row: int, moved_px: tuple[int, int]) -> N
     assert has_seam(torn) and has_seam(compress(torn, 95))
 
 
+def find_damage_in_yuyv(frame: ImageU8) -> tuple[str, ...]:
+    """Check (H, W, 2) pixels as a walk does."""
+    left, right = np.hsplit(frame, 2)
+    return find_damaged_sides({"left": (Path("f.pgm"), left), "right": (Path("f.pgm"), right)})
+
+
+def make_yuyv(photo: ImageU8) -> ImageU8:
+    both = np.hstack([photo[:, :-100], photo[:, 100:]])
+    return np.asarray(cv2.cvtColor(both, cv2.COLOR_RGB2YUV_YUYV), np.uint8)
+
+
+@pytest.mark.parametrize("lost", [np.s_[500:516], np.s_[:40], np.s_[-40:], np.s_[500, 200:712]])
+def test_zeros_in_a_yuyv_frame_are_damage(photo: ImageU8, lost: slice) -> None:
+    frame = make_yuyv(photo)
+    frame[lost] = 0
+    assert find_damage_in_yuyv(frame)
+
+
+@pytest.mark.parametrize("is_gray", [False, True])
+@pytest.mark.parametrize("count", [1, 2, 3, -1, 1024])
+def test_shifted_bytes_are_damage(photo: ImageU8, count: int, is_gray: bool) -> None:
+    frame = make_yuyv(photo[..., [1, 1, 1]] if is_gray else photo)
+    assert find_damage_in_yuyv(np.roll(frame, count))
+    assert find_damage_in_yuyv(np.vstack([frame[:540], np.roll(frame[540:], count)]))
+
+
+def test_darkness_saturation_and_black_borders_are_no_damage(photo: ImageU8) -> None:
+    frames = [make_yuyv(image) for image in (photo, photo // 20, 0 * photo, photo, photo)]
+    frames[3][:20] = 255, 128
+    for half in np.hsplit(frames[4], 2):
+        half[:60] = half[-60:] = half[:, :60] = half[:, -60:] = 0, 128
+    assert not any(map(find_damage_in_yuyv, frames))
+
+
 def test_only_the_wrapped_side_is_damaged(photo: ImageU8) -> None:
     sides = {"left": (Path("l.png"), photo), "right": (Path("r.png"), np.roll(photo, 500, axis=0))}
-    assert find_damaged_sides(sides) == find_damaged_sides(sides, has_all_bytes=True) == ("right",)
+    assert find_damaged_sides(sides) == ("right",)
 
 
 @pytest.mark.parametrize("quality", [50, 95])
