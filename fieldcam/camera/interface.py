@@ -1,6 +1,7 @@
 """The interface of a stereo camera."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from typing import Protocol, Self
 
 from fieldcam.types import Calibration, Preview, RawPair, SideBySideFrame
@@ -9,6 +10,22 @@ CAPTURE_TIMEOUT_S = 5.0
 """The timeout for a triggered pair."""
 MAX_PHOTO_DELAY_S = 0.75
 """For how long after a preview its photo can be ordered. A hand can then be at another cluster."""
+
+
+@dataclass(frozen=True, slots=True)
+class StreamStatus:
+    """What a driver has seen of its camera since it was opened."""
+
+    delivered: int
+    """The number of frames that arrived, whether or not they were needed."""
+    checked: int
+    """The number of those that were checked for damage."""
+    refused: Mapping[str, int]
+    """The number of damaged frames, by reason."""
+    details: Mapping[str, str]
+    """The camera's controls and condition, by name."""
+    refused_frame: bytes = field(default=b"", repr=False)
+    """The bytes of the last damaged frame, if the driver keeps them."""
 
 
 class StereoCamera(Protocol):
@@ -50,9 +67,10 @@ class StereoCamera(Protocol):
         ...
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the newest frame without flash, or None if that is damaged or missing.
+        """Return the newest frame without flash, or None if the camera has none to give.
 
         It waits for one that it has not returned before, and raises the errors of `capture`.
+        IncompleteFrameError means that only this frame is lost.
         """
         ...
 

@@ -43,6 +43,7 @@ _WORDS = struct.Struct("<QQQ")
 _IOCTL, _DONE, _READ_MEMORY, _WRITE_MEMORY = 1, 3, 5, 6
 _NOT_HANDLED, _FAILED = -100 % 2**64, 2**64 - 1
 _CAPTURE, _METADATA, _STREAMING = 0x1, 0x800000, 0x4000000
+_HAS_ERROR = 0x40
 
 
 class Format(NamedTuple):
@@ -76,6 +77,10 @@ class Camera:
     refused: tuple[Format, ...] = ()
     """Formats that are listed, but that the camera silently replaces with another."""
     damage: Callable[[int, bytes], bytes] = lambda sequence, content: content
+    flags_errors: bool = False
+    """Whether the kernel marks each frame as corrupt."""
+    refused_writes: int = 0
+    """The number of coming control writes that the camera answers with "not ready"."""
     light: float | None = None
     """The exposure at which the scene appears as given, or None if exposure has no effect."""
     controls: dict[int, int] = field(default_factory=lambda: {k: v[2] for k, v in CONTROLS.items()})
@@ -160,8 +165,8 @@ class VideoFile:
             2: self._list_format, 4: self._get_format, 5: self._set_format, 8: self._allocate,
             9: self._describe_buffer, 15: self._enqueue, 17: self._dequeue, 18: self._start,
             19: lambda _: self._queue.clear(), 21: self._get_rate, 22: self._get_rate,
-            28: self._set_control, 36: self._describe_control, 74: self._list_size,
-            75: self._list_rate,
+            27: self._get_control, 28: self._set_control, 36: self._describe_control,
+            74: self._list_size, 75: self._list_rate,
         }  # fmt: skip
         return handlers[number](argument) if number in handlers else errno.ENOTTY
 
@@ -220,7 +225,7 @@ class VideoFile:
         self._queue.append((argument[0], monotonic()))
 
     def _start(self, argument: bytearray) -> None:
-        self._sequence = 0
+        self._sequence = math.floor(monotonic() * self._mode.fps)
 
     def _dequeue(self, argument: bytearray) -> int | None:
         if not self._queue:
@@ -237,7 +242,10 @@ class VideoFile:
         stamp = divmod(round(time_s * 1e6) * self._camera.has_timestamps, 10**6)
         self._filled[index] = struct.pack("<IIIII4xqq", index, 1, len(content), 0x2001, 1, *stamp)
         argument[0] = index
-        return self._describe_buffer(argument)
+        self._describe_buffer(argument)
+        if self._camera.flags_errors:  # As in the kernel, no later query shows this flag.
+            argument[12] |= _HAS_ERROR
+        return None
 
     def _describe_control(self, argument: bytearray) -> int | None:
         (control,) = struct.unpack_from("<I", argument)
@@ -247,7 +255,14 @@ class VideoFile:
         struct.pack_into("<iiiiI", argument, 40, lowest, highest, 1, default, 0)
         return None
 
+    def _get_control(self, argument: bytearray) -> None:
+        (control,) = struct.unpack_from("<I", argument)
+        struct.pack_into("<i", argument, 4, self._camera.controls[control])
+
     def _set_control(self, argument: bytearray) -> int | None:
+        if self._camera.refused_writes:
+            self._camera.refused_writes -= 1
+            return errno.EBUSY
         control, value = struct.unpack("<Ii", argument)
         if control == EXPOSURE and self._camera.controls[EXPOSURE_MODE] != MANUAL:
             return errno.EACCES

@@ -59,6 +59,8 @@ class UsbipCamera:
 
     def __init__(self, get_frame: Callable[[], bytes]) -> None:
         self.controls = {EXPOSURE_MODE: b"\x08", EXPOSURE: struct.pack("<I", 156)}
+        self.reports_errors = False
+        """Whether each payload header has the error bit."""
         self._get_frame, self._lock = get_frame, threading.RLock()
         self._waiting: deque[int] = deque()
         self._socket, kernel = socket.socketpair()
@@ -132,5 +134,8 @@ class UsbipCamera:
                 with self._lock:
                     if self._waiting:
                         frame_id ^= 1
-                        payload = bytes([2, 0x82 | frame_id]) + self._get_frame()
+                        payload = (
+                            bytes([2, 0x82 | frame_id | 0x40 * self.reports_errors])
+                            + self._get_frame()
+                        )
                         self._reply(self._waiting.popleft(), payload)

@@ -342,7 +342,7 @@ class UsbStereoRig:
             watch.close()
 
     def _acquire_left(self, rig: OpenRig, deadline_s: float) -> SideFrame | None:
-        """Expose the left image, and return None if it is damaged, or missing for a short time."""
+        """Expose the left image, and return None if it is missing for a short time."""
         left, *others = rig.cameras
         try:
             with self._exposing(rig):
@@ -352,8 +352,6 @@ class UsbStereoRig:
                     if not self._lighting.is_right_idle:
                         others[0].discard_frames()
                     ((frame,),) = acquire_frames(rig, [left], self._pool, deadline_s)
-        except IncompleteFrameError:
-            return None
         except CaptureTimeoutError:
             self._aiming.missed += 1
             if self._aiming.missed > MAX_MISSED_PREVIEWS:

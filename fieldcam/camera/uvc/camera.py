@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -9,6 +10,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
 
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
+from fieldcam.camera.interface import StreamStatus
 from fieldcam.camera.uvc.devices import UvcDevice
 from fieldcam.camera.uvc.v4l2 import Mode
 from fieldcam.errors import (
@@ -28,6 +30,7 @@ MIN_TIMEOUT_S = 5.0
 """The stream notices a silent camera sooner than this, and can then tell why it is silent."""
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
+log = logging.getLogger(__name__)
 
 
 class UvcCamera:
@@ -44,6 +47,8 @@ class UvcCamera:
         self._process = FunctionProcess()
         self._captures = 0
         self._previewed_s = 0.0
+        self._logged_error = ""
+        log.info("opening %s %s as %s", device.name, device.serial, mode.label)
         try:
             self._call(OPEN_TIMEOUT_S, _open, device, mode, max_exposure_us)
         except BaseException:
@@ -56,12 +61,15 @@ class UvcCamera:
         self._captures += 1
         return self._make_frame(content, timestamp_s)
 
-    def preview(self, deadline_s: float) -> Preview | None:
-        """Return the newest frame that was not returned yet, or None if those are damaged."""
+    def preview(self, deadline_s: float) -> Preview:
+        """Return the newest frame that was not returned yet."""
         preview = self._call(deadline_s, _preview, self._previewed_s)
-        if preview is not None:
-            self._previewed_s = preview.time_s
+        self._previewed_s = preview.time_s
         return preview
+
+    def read_status(self) -> StreamStatus:
+        """Return the counts of frames, and the camera's controls."""
+        return self._call(MIN_TIMEOUT_S, _read_status)
 
     def check_connected(self) -> None:
         """Raise CameraUnpluggedError if the camera was unplugged, even if it is back."""
@@ -73,6 +81,7 @@ class UvcCamera:
     def close(self) -> None:
         """Restore the camera's settings if it still responds, and end the subprocess."""
         with suppress(DeviceError, SubprocessExitedError, TimeoutError):
+            log.info("closing: %s", self._process.call(_read_status, timeout_s=CLOSE_TIMEOUT_S))
             self._process.call(_close, timeout_s=CLOSE_TIMEOUT_S)
         self._process.close()
 
@@ -100,6 +109,11 @@ class UvcCamera:
         name = self.device.name
         try:
             return self._process.call(function, *arguments, timeout_s=max(timeout_s, MIN_TIMEOUT_S))
+        except DeviceError as error:
+            if error.message != self._logged_error:
+                log.info("%s: %s", type(error).__name__, error.message)
+            self._logged_error = error.message
+            raise
         except TimeoutError as error:
             raise CaptureTimeoutError(f"{name} does not respond.", "Plug it in again.") from error
         except SubprocessExitedError as error:
@@ -125,8 +139,12 @@ def _capture(at_s: float | None) -> tuple[bytes, float]:
     return frame.encode(), frame.timestamp_s
 
 
-def _preview(after_s: float) -> Preview | None:
+def _preview(after_s: float) -> Preview:
     return _streams[0].preview(after_s)
+
+
+def _read_status() -> StreamStatus:
+    return _streams[0].read_status()
 
 
 def _check_connected() -> None:

@@ -15,6 +15,7 @@ from fieldcam.camera.uvc.v4l2 import Mode, open_node
 from fieldcam.errors import (
     CameraBusyError,
     CameraPermissionError,
+    CameraRefusedError,
     CameraUnpluggedError,
     CameraUnresponsiveError,
     DeviceError,
@@ -143,6 +144,11 @@ def to_device_error(name: str, error: OSError) -> DeviceError:
         return CameraPermissionError(f"You do not have permission to use {name}.", RULE_HINT)
     if error.errno == errno.EBUSY:
         return CameraBusyError(f"Another program is using {name}.", "Close that program.")
+    if error.errno == errno.ENOSPC:
+        return CameraRefusedError(
+            f"The USB bus has no bandwidth left for {name}.",
+            "Use another port, or stop any other camera.",
+        )
     if error.errno in (errno.ENOENT, errno.ENODEV, errno.ENXIO):
         return CameraUnpluggedError("The camera was unplugged.", "Check its cable at both ends.")
     return CameraUnresponsiveError(f"{name} failed: {error.strerror}.", "Plug it in again.")

@@ -1,4 +1,4 @@
-"""Streaming from a UVC camera with OpenCV. This module runs in the camera's subprocess.
+"""Streaming from a UVC camera. This module runs in the camera's subprocess.
 
 A thread takes every frame from the kernel, and keeps the latest ones as they came. Only those that
 a preview or a photo needs are decoded and checked, so neither waits for the camera.
@@ -6,33 +6,34 @@ a preview or a photo needs are decoded and checked, so neither waits for the cam
 
 import errno
 import math
-import os
 import threading
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from enum import StrEnum
 from itertools import islice
 from time import monotonic
-from typing import Self
 
 import cv2
 import numpy as np
 
 from fieldcam._util import system
-from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
+from fieldcam.camera.interface import MAX_PHOTO_DELAY_S, StreamStatus
 from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, USB3_HINT, UvcDevice, to_device_error
 from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
-from fieldcam.camera.uvc.v4l2 import MANUAL_EXPOSURE, Control, Mode, Node, open_node
+from fieldcam.camera.uvc.v4l2 import MANUAL_EXPOSURE, Buffer, Control, Mode, Node, open_node
 from fieldcam.errors import (
     CameraRefusedError,
     CaptureTimeoutError,
+    DeviceError,
     IncompleteFrameError,
     LatePhotoError,
 )
 from fieldcam.storage.formats.images import measure_sharpness
 from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.storage.formats.seams import has_seam
+from fieldcam.storage.formats.yuyv import has_zero_fill, is_shifted
 from fieldcam.types import ImageU8, Preview
 
 BUFFERS = 4
@@ -44,7 +45,7 @@ DEFAULT_FPS = 30
 """The rate for which frames are kept if a camera lists none."""
 MAX_BAD_FRAMES = 6
 SEAM_CHECK_S = 1.0
-"""How often a preview is checked for a seam, which takes longer than all else. Every photo is."""
+"""How often the content of a preview is checked, which is slow. That of every photo is."""
 FRAME_TIMEOUT_S = 3
 TARGET_LEVEL, LEVEL_TOLERANCE = 110.0, 1.35
 """The mean gray level of the image center, and the factor by which it may be off."""
@@ -57,43 +58,52 @@ SETTLING_FRAMES = 3
 EXPOSURE_UNIT_US = 100
 
 
+class Damage(StrEnum):
+    """Why a frame is refused."""
+
+    FLAGGED = "marked as corrupt by the kernel"
+    INCOMPLETE = "incomplete"
+    ZERO_FILL = "partly filled with zeros"
+    SHIFTED = "shifted by lost bytes"
+    TORN = "torn"
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Frame:
     """A frame as the kernel delivered it, which may be damaged."""
 
-    data: ImageU8
-    """The camera's bytes, (N,) for JPEG and (H, 2 W) for YUYV. Empty if any are missing."""
+    buffer: Buffer
+    mode: Mode
     timestamp_s: float
     """When it began, on the monotonic clock."""
-    number: int
-    """The count of frames before it."""
+    controls_s: float
+    """It shows the effect of the controls that were set before this time."""
+
+    def decode(self) -> ImageU8 | None:
+        """Return (H, W, 2) YUYV or, from a JPEG, (H, W, 3) RGB; or None if it is incomplete."""
+        content = self.buffer.content
+        width, height = self.mode.width_px, self.mode.height_px
+        if self.mode.fourcc == "MJPG":
+            return decode_complete_jpeg(content, (width, height))
+        if len(content) != 2 * width * height:
+            return None
+        return np.frombuffer(content, np.uint8).reshape(height, width, 2)
 
     def encode(self) -> bytes:
         """Return the camera's own bytes as a file: the JPEG itself, or a PGM of the YUYV bytes."""
-        return self.data.tobytes() if self.data.ndim == 1 else encode_raw(self.data)
+        content = self.buffer.content
+        if self.mode.fourcc == "MJPG":
+            return content
+        return encode_raw(np.frombuffer(content, np.uint8).reshape(self.mode.height_px, -1))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class DecodedFrame:
-    """A complete frame, which may still be torn."""
+    """A frame of the right length, whose content may still be damaged."""
 
     frame: Frame
     pixels: ImageU8
-    """(H, W, 2) YUYV or, from a JPEG, (H, W, 3) RGB."""
-
-    @classmethod
-    def decode(cls, frame: Frame, mode: Mode) -> Self | None:
-        """Decode a frame of this mode, or return None if it is incomplete."""
-        if not frame.data.size:
-            return None
-        if mode.fourcc != "MJPG":
-            return cls(frame, frame.data.reshape(mode.height_px, -1, 2))
-        pixels = decode_complete_jpeg(frame.data.tobytes(), (mode.width_px, mode.height_px))
-        return None if pixels is None else cls(frame, pixels)
-
-    def is_torn(self) -> bool:
-        """Return whether it has a seam, which would even look sharp."""
-        return has_seam(_to_gray(self.pixels))
+    """As from `Frame.decode`."""
 
     def crop_center(self) -> ImageU8:
         """Return the (h, w) gray center of the first image, where the operator aims."""
@@ -104,8 +114,9 @@ class DecodedFrame:
         """Return the sharpness of that center."""
         return measure_sharpness(self.crop_center())
 
-    def make_preview(self, mode: Mode) -> Preview:
+    def make_preview(self) -> Preview:
         """Return the small first image, in RGB."""
+        mode = self.frame.mode
         step = PREVIEW_DOWNSAMPLE
         rows: cv2.typing.MatLike = self.pixels[::step, : mode.half_px[0]]
         if mode.fourcc != "MJPG":
@@ -120,6 +131,51 @@ def _to_gray(pixels: ImageU8) -> ImageU8:
         return np.asarray(cv2.extractChannel(pixels, 0), np.uint8)
     gray = cv2.cvtColor(pixels, cv2.COLOR_RGB2GRAY)
     return np.asarray(cv2.resize(gray, None, fx=0.5, fy=0.5), np.uint8)
+
+
+class FrameChecker:
+    """The checks for damage, with a count of what they have refused."""
+
+    def __init__(self) -> None:
+        self.checked = 0
+        self.refused = Counter[Damage]()
+        self.last_refusal: tuple[Frame, Damage] | None = None
+
+    def decode(self, frame: Frame) -> DecodedFrame | None:
+        """Decode a frame, or refuse it if it has not arrived whole."""
+        self.checked += 1
+        if frame.buffer.has_error:
+            self._refuse(frame, Damage.FLAGGED)
+        elif (pixels := frame.decode()) is None:
+            self._refuse(frame, Damage.INCOMPLETE)
+        elif frame.mode.fourcc == "YUYV" and has_zero_fill(pixels):
+            self._refuse(frame, Damage.ZERO_FILL)
+        else:
+            return DecodedFrame(frame, pixels)
+        return None
+
+    def check_content(self, decoded: DecodedFrame) -> bool:
+        """Return whether all parts of a frame are in their places, and otherwise refuse it."""
+        if decoded.frame.mode.fourcc == "YUYV" and is_shifted(decoded.pixels):
+            self._refuse(decoded.frame, Damage.SHIFTED)
+        elif has_seam(_to_gray(decoded.pixels)):
+            self._refuse(decoded.frame, Damage.TORN)
+        else:
+            return True
+        return False
+
+    def make_error(self, camera_name: str) -> IncompleteFrameError:
+        """Explain the last refusal."""
+        assert self.last_refusal is not None
+        _, damage = self.last_refusal
+        return IncompleteFrameError(
+            f"{camera_name} sends frames that are {damage}.",
+            "If this happens often, use a shorter cable and no hub, and run `fieldcam doctor`.",
+        )
+
+    def _refuse(self, frame: Frame, damage: Damage) -> None:
+        self.refused[damage] += 1
+        self.last_refusal = frame, damage
 
 
 class ExposureControl:
@@ -137,6 +193,10 @@ class ExposureControl:
         self._longest = max(self._shortest, min(times.maximum, limit_us // EXPOSURE_UNIT_US))
         self._light = self._longest / 2
         """The exposure time that would be needed without gain, in the control's units."""
+        self.changed_s = -math.inf
+        """When the controls were last written, on the monotonic clock."""
+        self.refusals = 0
+        """The number of corrections that the camera did not accept."""
         node.set_control(Control.EXPOSURE_MODE, MANUAL_EXPOSURE)
         try:
             self._apply()
@@ -145,7 +205,7 @@ class ExposureControl:
             raise
 
     def adjust(self, level: float) -> bool:
-        """Correct the exposure of a frame with this mean gray level; return whether it changed."""
+        """Correct the exposure of a frame of this mean gray level; return whether it needed it."""
         ratio = TARGET_LEVEL / max(level, 1.0)
         if 1 / LEVEL_TOLERANCE < ratio < LEVEL_TOLERANCE:
             return False
@@ -153,9 +213,14 @@ class ExposureControl:
         most = self._longest * (1 if self._gains is None else 2**GAIN_STOPS)
         before = self._light
         self._light = min(max(self._light * step, self._shortest), most)
-        if self._light != before:
+        if self._light == before:
+            return False
+        try:
             self._apply()
-        return self._light != before
+        except OSError:  # The next frame tries again. The stream notices a camera that is gone.
+            self._light = before
+            self.refusals += 1
+        return True
 
     def restore(self) -> None:
         """Give the camera back its defaults, because other programs would inherit the settings."""
@@ -170,24 +235,24 @@ class ExposureControl:
             fraction = math.log2(max(self._light / self._longest, 1)) / GAIN_STOPS
             gain = gains.minimum + fraction * (gains.maximum - gains.minimum)
             self._node.set_control(Control.GAIN, round(gain))
+        self.changed_s = monotonic()
 
 
 class Stream:
     """A streaming camera. Its methods raise DeviceError."""
 
     def __init__(self, device: UvcDevice, mode: Mode, max_exposure_us: float) -> None:
-        os.environ["OPENCV_VIDEOIO_V4L_SELECT_TIMEOUT"] = str(FRAME_TIMEOUT_S)
         cv2.setNumThreads(1)  # The analysis needs the cores.
         system.reuse_large_buffers()
         self._device = device
         self._mode = mode
         self._exposure: ExposureControl | None = None
-        self._settled_number = 0
-        """The number of the first frame that has the present exposure."""
+        self._checker = FrameChecker()
         self._intact_s = -math.inf
-        """The time of the last preview that was found to have no seam."""
+        """The time of the last preview whose content was found to be intact."""
         kept = max(math.ceil(MAX_PHOTO_DELAY_S * (mode.fps or DEFAULT_FPS)), BURST_FRAMES)
         self._frames: deque[Frame] = deque(maxlen=kept)
+        self._delivered = 0
         self._error: Exception | None = None
         """Why no more frames will arrive."""
         self._arrived = threading.Condition()
@@ -196,39 +261,40 @@ class Stream:
         with ExitStack() as stack:
             try:
                 self._node = stack.enter_context(open_node(device.node))
-                if self._node.is_busy():  # OpenCV would only report that it failed.
-                    raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
+                self._video = stack.enter_context(open_node(device.node))
+                """The reader's own handle, so that it never delays a control."""
+                self._set_mode()
+                stack.enter_context(self._video.stream(BUFFERS))
+                with suppress(OSError):
+                    self._exposure = ExposureControl(self._node, max_exposure_us)
+                    stack.callback(self._exposure.restore)
+                self._video.read_buffer(FRAME_TIMEOUT_S)
             except OSError as error:
-                raise to_device_error(device.name, error) from error
-            self._video = cv2.VideoCapture(device.node, cv2.CAP_V4L2)
-            stack.callback(self._video.release)
-            self._set_mode()
-            with suppress(OSError):
-                self._exposure = ExposureControl(self._node, max_exposure_us)
-                stack.callback(self._exposure.restore)
-            self._grab()
-            self._streaming = self._node.find_other_handle()
+                raise self._explain(error) from error
             reader = threading.Thread(target=self._read, daemon=True)
             reader.start()
             stack.callback(reader.join)
             stack.callback(self._closing.set)
             self.close = stack.pop_all().close
 
-    def preview(self, after_s: float) -> Preview | None:
-        """Return the newest complete frame after a `time.monotonic` time, or None.
+    def preview(self, after_s: float) -> Preview:
+        """Return the newest complete frame after a `time.monotonic` time.
 
         This waits until any frame is that new, and also adjusts the exposure.
+
+        Raises:
+            IncompleteFrameError: If the newest few are all damaged.
         """
         for frame in islice(reversed(self._wait_for_frames(after_s)), BURST_FRAMES):
-            if (decoded := DecodedFrame.decode(frame, self._mode)) is None:
+            if (decoded := self._checker.decode(frame)) is None:
                 continue
             if frame.timestamp_s - self._intact_s > SEAM_CHECK_S:
-                if decoded.is_torn():
+                if not self._checker.check_content(decoded):
                     continue
                 self._intact_s = frame.timestamp_s
             self._adjust_exposure(decoded)
-            return decoded.make_preview(self._mode)
-        return None
+            return decoded.make_preview()
+        raise self._checker.make_error(self._device.name)
 
     def select(self, at_s: float) -> Frame:
         """Return the sharpest undamaged frame around a preview's time, without waiting for any.
@@ -242,13 +308,13 @@ class Stream:
         if not near:
             raise LatePhotoError
         near.sort(key=lambda frame: abs(frame.timestamp_s - at_s))
-        complete = filter(None, (DecodedFrame.decode(frame, self._mode) for frame in near))
+        complete = filter(None, map(self._checker.decode, near))
         while burst := list(islice(complete, BURST_FRAMES)):
             for decoded in sorted(burst, key=DecodedFrame.measure_sharpness, reverse=True):
-                if not decoded.is_torn():
+                if self._checker.check_content(decoded):
                     return decoded.frame
         self._intact_s = -math.inf  # The next photo must be chosen by an intact preview.
-        raise self._make_damage_error(len(near))
+        raise self._checker.make_error(self._device.name)
 
     def capture(self, after_s: float) -> Frame:
         """Return the sharpest frame of a well-exposed burst after a `time.monotonic` time."""
@@ -265,37 +331,46 @@ class Stream:
         return max(burst, key=DecodedFrame.measure_sharpness).frame
 
     def check_connected(self) -> None:
-        """Raise if the camera is gone. OpenCV does not notice that, nor report why it fails."""
+        """Raise if the camera is gone."""
         try:
             self._node.is_video_capture()
         except OSError as error:
             raise to_device_error(self._device.name, error) from error
 
+    def read_status(self) -> StreamStatus:
+        """Return the counts of frames since the start, and the camera's controls."""
+        details = {"mode": self._mode.label, "exposure control": "the camera's own"}
+        if self._exposure is not None:
+            details["exposure control"] = f"fieldcam's, {self._exposure.refusals} writes refused"
+        for control in Control:
+            if (limits := self._node.query_control(control)) is not None:
+                with suppress(OSError):
+                    details[control.name.lower()] = (
+                        f"{self._node.read_control(control)} ({limits.minimum} to"
+                        f" {limits.maximum}, default {limits.default})"
+                    )
+        with self._arrived:
+            if lengths := [len(frame.buffer.content) for frame in self._frames]:
+                details["frame length"] = f"{min(lengths)} to {max(lengths)} bytes"
+        checker = self._checker
+        refused = {damage.value: count for damage, count in checker.refused.items()}
+        content = b"" if checker.last_refusal is None else checker.last_refusal[0].buffer.content
+        return StreamStatus(self._delivered, checker.checked, refused, details, content)
+
     def _set_mode(self) -> None:
-        """Set the mode and read it back, because a driver silently picks the nearest one."""
         mode = self._mode
-        video = self._video
-        if not video.isOpened():
-            self.check_connected()
-            raise CameraRefusedError(f"Cannot open {self._device.name}.", "Plug it in again.")
-        wanted = {
-            cv2.CAP_PROP_FOURCC: int.from_bytes(mode.fourcc.encode(), "little"),
-            cv2.CAP_PROP_FRAME_WIDTH: mode.width_px,
-            cv2.CAP_PROP_FRAME_HEIGHT: mode.height_px,
-        }
-        for name, value in wanted.items():
-            video.set(name, value)
-        if mode.fps is not None:
-            video.set(cv2.CAP_PROP_FPS, round(mode.fps))
-        video.set(cv2.CAP_PROP_BUFFERSIZE, BUFFERS)
-        video.set(cv2.CAP_PROP_CONVERT_RGB, 0)
-        code, width, height = actual = [round(video.get(name)) for name in wanted]
-        if actual != list(wanted.values()):
-            fourcc = max(code, 0).to_bytes(4, "little").decode("ascii", "replace")
-            chosen = Mode(fourcc, width, height, None)
+        if (chosen := self._video.set_mode(mode)) != replace(mode, fps=None):
             message = f"{self._device.name} refused {mode.label} and chose {chosen.label}."
-            self.check_connected()
             raise CameraRefusedError(message, USB3_HINT)
+
+    def _explain(self, error: OSError) -> DeviceError:
+        if not isinstance(error, TimeoutError):
+            return to_device_error(self._device.name, error)
+        # Old kernels drop damaged frames, so this is also what a bad cable looks like.
+        return CaptureTimeoutError(
+            f"{self._device.name} sends no images.",
+            "Plug it in again, with a short cable and no hub.",
+        )
 
     def _wait_for_frames(self, after_s: float) -> list[Frame]:
         """Return the kept frames that began after a time, oldest first, once there is one."""
@@ -312,76 +387,41 @@ class Stream:
         while bad < MAX_BAD_FRAMES:
             frame = self._wait_for_frames(after_s)[0]
             after_s = frame.timestamp_s
-            if frame.number < self._settled_number:
+            if not self._is_settled(frame):
                 continue
-            if (decoded := DecodedFrame.decode(frame, self._mode)) is None or decoded.is_torn():
-                bad += 1
-            else:
+            decoded = self._checker.decode(frame)
+            if decoded is not None and self._checker.check_content(decoded):
                 yield decoded
-        raise self._make_damage_error(bad)
+            else:
+                bad += 1
+        raise self._checker.make_error(self._device.name)
 
-    def _make_damage_error(self, count: int) -> IncompleteFrameError:
-        return IncompleteFrameError(
-            f"{self._device.name} sent {count} incomplete or torn frames.",
-            "Retake the photo. If this happens often, use a shorter cable and no hub.",
-        )
+    def _is_settled(self, frame: Frame) -> bool:
+        return self._exposure is None or frame.controls_s > self._exposure.changed_s
 
     def _adjust_exposure(self, decoded: DecodedFrame) -> bool:
-        """Correct the exposure by a frame's gray level, and return whether it has changed."""
-        if self._exposure is None or decoded.frame.number < self._settled_number:
+        """Correct the exposure by a frame's gray level, and return whether that was needed."""
+        if self._exposure is None or not self._is_settled(decoded.frame):
             return False
-        try:
-            has_changed = self._exposure.adjust(cv2.mean(decoded.crop_center())[0])
-        except OSError as error:
-            raise to_device_error(self._device.name, error) from error
-        if has_changed:
-            with self._arrived:  # The frame after the newest is already on its way.
-                self._settled_number = self._frames[-1].number + 2 + SETTLING_FRAMES
-        return has_changed
-
-    # The remaining methods run on the reader's thread, once the stream is open.
+        return self._exposure.adjust(cv2.mean(decoded.crop_center())[0])
 
     def _read(self) -> None:
-        """Keep each frame that arrives, until the stream is closed or fails."""
-        grabbed_s = deque([monotonic()], maxlen=BUFFERS + 1)
-        number = 0
+        """Keep each frame that arrives, on the reader's thread, until the stream ends or fails."""
+        read_s = deque([monotonic()], maxlen=BUFFERS + 1)
+        began_s = deque([-math.inf], maxlen=SETTLING_FRAMES + 1)
         try:
             while not self._closing.is_set():
-                timestamp_s = self._grab()
-                data = self._retrieve(timestamp_s)
+                buffer = self._video.read_buffer(FRAME_TIMEOUT_S)
+                timestamp_s = buffer.timestamp_s
                 if not 0 <= monotonic() - timestamp_s < MAX_TIMESTAMP_AGE_S:
-                    timestamp_s = grabbed_s[0]  # It cannot have begun before its buffer was free.
-                grabbed_s.append(monotonic())
+                    timestamp_s = read_s[0]  # It cannot have begun before its buffer was free.
+                read_s.append(monotonic())
+                began_s.append(timestamp_s)
                 with self._arrived:
-                    self._frames.append(Frame(data, timestamp_s, number))
+                    self._frames.append(Frame(buffer, self._mode, timestamp_s, began_s[0]))
+                    self._delivered += 1
                     self._arrived.notify_all()
-                number += 1
         except Exception as error:  # The next request raises it.
             with self._arrived:
-                self._error = error
+                self._error = self._explain(error) if isinstance(error, OSError) else error
                 self._arrived.notify_all()
-
-    def _grab(self) -> float:
-        """Wait for the next frame, and return the kernel's timestamp of it in seconds."""
-        if not self._video.grab():
-            self.check_connected()
-            raise CaptureTimeoutError(
-                f"{self._device.name} sends no images.", f"Plug it in again. {USB3_HINT}"
-            )
-        return self._video.get(cv2.CAP_PROP_POS_MSEC) / 1000
-
-    def _retrieve(self, timestamp_s: float) -> ImageU8:
-        """Return the `data` of the grabbed frame, which has this timestamp from the kernel."""
-        is_jpeg = self._mode.fourcc == "MJPG"
-        received = None
-        if not is_jpeg and self._streaming is not None:
-            with suppress(OSError):  # OpenCV completes a short YUYV frame with old bytes.
-                received = self._streaming.query_frame_bytes(timestamp_s)
-        is_retrieved, retrieved = self._video.retrieve()
-        data: ImageU8 = np.asarray(retrieved if is_retrieved else (), np.uint8).ravel()
-        if is_jpeg:
-            return data
-        width, height = self._mode.width_px, self._mode.height_px
-        if data.size == 2 * width * height and received in (None, data.size):
-            return data.reshape(height, -1)
-        return np.empty(0, np.uint8)

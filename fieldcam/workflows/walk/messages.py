@@ -34,7 +34,7 @@ class CameraFailed:
     lost: bool = True
     """Whether the camera must be reopened. Otherwise only this capture was lost."""
     is_repeated: bool = False
-    """Whether the camera failed in the same way after it was last opened."""
+    """Whether the camera failed in the same way since it last worked."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,6 @@ They decide nothing. Each photo gets one outcome, and a lost camera is reopened 
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from queue import Empty, SimpleQueue
@@ -14,7 +13,13 @@ from time import perf_counter
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError, LatePhotoError
+from fieldcam.errors import (
+    CameraUnpluggedError,
+    FieldcamError,
+    FlashError,
+    IncompleteFrameError,
+    LatePhotoError,
+)
 from fieldcam.season.commands.navigation import PhotoRequest
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal.entries import Moment
@@ -37,6 +42,8 @@ CLOSE_TIMEOUT_S = 5.0
 """How long closing waits for a capture in progress."""
 MAX_LATE_PHOTOS = 5
 """A photo that comes too late is ordered again. This many in a row count as one failure."""
+MAX_DAMAGED_PREVIEWS = 8
+"""This many in a row, or about a second of them, are reported."""
 PhotoOutcome = Saved | CameraFailed | StorageFailed | None
 """None if there is no photo, but nothing to tell the operator either."""
 
@@ -101,8 +108,12 @@ class Shutter:
         """When the connection was last checked, on the same clock."""
         self._late_photos = 0
         """The number of photos in a row that came too late."""
-        self._last_error = ""
-        """The last error message, to recognize a repeat. It is empty after a success."""
+        self._damaged_previews = 0
+        """The number of previews in a row that were damaged."""
+        self._reported: set[str] = set()
+        """The error messages since the camera last worked, to recognize a repeat."""
+        self._was_unplugged = False
+        """Whether the camera was last lost in that way, so that its absence is no news."""
         self._missed = ""
         """Why a capture was lost with the camera, to report when that is back. Empty if none."""
         self._interval_s: float | None = None
@@ -160,15 +171,13 @@ class Shutter:
 
         Any error is treated as a lost camera, which is reported and then reopened.
         """
-        try:
-            self._open()
-        except Exception as error:
-            self._report.camera(CameraFailed(as_fieldcam_error(error)))
+        self._reopen()
         while (task := self._next_task()) is not None:
             try:
                 task()
             except Exception as error:
                 self._report_loss(as_fieldcam_error(error))
+                self._was_unplugged = isinstance(error, CameraUnpluggedError)
                 self._close_camera()  # Last, because an unresponsive camera takes seconds.
         self._close_camera()
 
@@ -215,8 +224,12 @@ class Shutter:
         return (problem,) if problem else ()
 
     def _reopen(self) -> None:
-        with suppress(Exception):  # The loss was reported already.
+        try:
             self._open()
+        except Exception as error:
+            if not (self._was_unplugged and isinstance(error, CameraUnpluggedError)):
+                self._was_unplugged = False
+                self._report_loss(as_fieldcam_error(error))
 
     def _poll(self) -> None:
         """Check that the camera is still connected, raising an error if it is not."""
@@ -224,26 +237,35 @@ class Shutter:
             self._polled_s = perf_counter()
             self._camera.check_connected()
         if self._interval_s is None:  # Otherwise, only a frame shows that the camera works.
-            self._last_error = ""
+            self._reported.clear()
 
     def _take_preview(self) -> None:
         assert self._camera is not None
         self._previewed_s = perf_counter()
-        preview = self._camera.preview(PREVIEW_DEADLINE_S)
+        try:
+            preview = self._camera.preview(PREVIEW_DEADLINE_S)
+        except IncompleteFrameError as error:
+            preview = None
+            self._damaged_previews += 1
+            is_lasting = self._damaged_previews >= MAX_DAMAGED_PREVIEWS
+            if is_lasting and error.message not in self._reported:
+                self._reported.add(error.message)
+                self._report.camera(CameraFailed(error, lost=False))
         self._report.preview(preview)
         # A rig's previews would not show that the right camera's cable was pulled.
         if preview is None or self._previewed_s - self._polled_s > POLL_EVERY_S:
             self._poll()
         if preview is not None:
-            self._last_error = ""
+            self._damaged_previews = 0
+            self._reported.clear()
 
     def _report_loss(self, error: FieldcamError) -> None:
-        """Report a lost camera, marking the report as repeated if the error is the last one again.
+        """Report a lost camera, marking the report as repeated if the error is not new.
 
         The walk does not show a repeated error, which would otherwise appear after each reopening.
         """
-        self._report.camera(CameraFailed(error, is_repeated=error.message == self._last_error))
-        self._last_error = error.message
+        self._report.camera(CameraFailed(error, is_repeated=error.message in self._reported))
+        self._reported.add(error.message)
 
     def _take(self, request: Future[PhotoRequest | None], at_s: float | None) -> None:
         """Take a photo and queue it for saving, or else report its outcome."""
@@ -267,9 +289,11 @@ class Shutter:
             failure = CameraFailed(as_fieldcam_error(error))
             self._report.outcome(failure)
             self._missed = failure.error.message
+            self._reported.add(self._missed)
+            self._was_unplugged = isinstance(error, CameraUnpluggedError)
             self._close_camera()
         else:
-            self._last_error = ""
+            self._reported.clear()
             self._late_photos = 0
             self._unsaved.put(_Photo(raw, request, moment, position))
 

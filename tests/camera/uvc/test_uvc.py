@@ -1,4 +1,4 @@
-"""The UVC driver with real OpenCV, against cameras that are emulated under umockdev."""
+"""The UVC driver against cameras that are emulated under umockdev."""
 
 import json
 import subprocess
@@ -139,8 +139,10 @@ def test_the_sharpest_frame_of_a_burst_is_kept(
         (JPEG, lambda content: content[: len(content) // 2] + content[-2:]),
         (YUYV, lambda content: content[:-1280]),
         (YUYV, lambda content: content[1280 * 100 :] + content[: 1280 * 100]),
+        (YUYV, lambda content: content[: 1280 * 100] + bytes(1280 * 16) + content[1280 * 116 :]),
+        (YUYV, lambda content: content[1:] + b"\x80"),
     ],
-    ids=["truncated", "lost packets", "short", "wrapped"],
+    ids=["truncated", "lost packets", "short", "wrapped", "zeros", "shifted"],
 )
 def test_incomplete_frames_are_skipped_or_reported(
     bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...], cut: Callable[[bytes], bytes]
@@ -151,10 +153,32 @@ def test_incomplete_frames_are_skipped_or_reported(
     app.call(App.open)
     with pytest.raises(IncompleteFrameError):
         app.call(App.capture)
-    assert app.call(App.preview) is None
+    with pytest.raises(IncompleteFrameError):
+        app.call(App.preview)
     is_damaged = cycle([True, True, False])
     camera.damage = lambda sequence, content: cut(content) if next(is_damaged) else content
     assert app.call(App.capture).content.endswith(camera.encode(scene, formats[0]))
+
+
+@BOTH_FORMATS
+def test_frames_with_the_kernels_error_flag_are_refused(
+    bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...]
+) -> None:
+    bus.plug(Camera(formats, flags_errors=True))
+    app.call(App.open)
+    with pytest.raises(IncompleteFrameError, match="corrupt"):
+        app.call(App.capture)
+
+
+@pytest.mark.parametrize("refusals", [1, 4])
+def test_refused_control_write_costs_neither_the_photo_nor_its_exposure(
+    bus: VideoBus, app: FunctionProcess, refusals: int
+) -> None:
+    camera = bus.plug(Camera(JPEG, light=10, refused_writes=1))
+    camera.show(texture())
+    app.call(App.open)
+    camera.refused_writes = refusals
+    assert 80 < decode(app.call(App.capture)).left.mean() < 150
 
 
 @pytest.mark.parametrize("light", [3, 200])

@@ -1,10 +1,12 @@
 """The UVC driver on Debian's kernel and its real uvcvideo module, in QEMU.
 
 Run it with `make test-marked MARK=kernel`.
-`FIELDCAM_KERNEL` names a folder into which a linux-image package was unpacked; by default the
-installed kernel is used. The guest mounts this machine's files read-only and runs this module.
+`FIELDCAM_KERNEL` names a folder into which linux-image, or linux-binary and linux-modules, were
+unpacked; by default the installed kernel is used. The guest mounts this machine's files read-only
+and runs this module.
 """
 
+import lzma
 import os
 import platform
 import shutil
@@ -21,7 +23,12 @@ from support.usbip_camera import EXPOSURE, EXPOSURE_MODE, UsbipCamera
 
 from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.camera.uvc.devices import UvcDevice, list_devices
-from fieldcam.errors import CameraBusyError, CameraUnpluggedError, IncompleteFrameError
+from fieldcam.errors import (
+    CameraBusyError,
+    CameraUnpluggedError,
+    CaptureTimeoutError,
+    IncompleteFrameError,
+)
 from fieldcam.storage.formats.images import decode_capture
 
 MODULES = ("virtio_pci", "9pnet_virtio", "9p", "vhci-hcd", "uvcvideo")
@@ -41,16 +48,21 @@ PYTHONPATH={path} /busybox chroot /host {python} {script}
 @pytest.mark.kernel
 def test_driver_on_the_real_kernel(tmp_path: Path) -> None:
     root = Path(os.environ.get("FIELDCAM_KERNEL", "/"))
-    images = sorted(root.glob("boot/vmlinuz-*"))
+    images = sorted([*root.glob("boot/vmlinuz-*"), *root.glob("usr/lib/modules/*/vmlinuz*")])
     tools = [shutil.which(name) for name in ("qemu-system-x86_64", "busybox", "cpio", "modinfo")]
     if not (images and all(tools) and platform.machine() == "x86_64"):
         pytest.skip(
             "needs x86-64, qemu-system-x86, busybox-static, cpio, kmod and linux-image-amd64"
         )
-    folder = root / "lib/modules" / images[-1].name.removeprefix("vmlinuz-")
+    folder = images[-1].parent
+    if folder.name == "boot":
+        version = images[-1].name.removeprefix("vmlinuz-")
+        folder, *_ = *root.glob(f"lib/modules/{version}"), root / "usr/lib/modules" / version
     (tmp_path / "modules").mkdir()
     for n, module in enumerate(resolve_modules(folder, MODULES)):
-        shutil.copy(module, tmp_path / "modules" / f"{n:02d}-{module.name}")
+        content = module.read_bytes()
+        unpacked = lzma.decompress(content) if module.suffix == ".xz" else content
+        (tmp_path / "modules" / f"{n:02d}.ko").write_bytes(unpacked)
     shutil.copy(str(tools[1]), tmp_path / "busybox")
     tests = Path(__file__).resolve().parents[2]
     init = INIT.format(path=f"{tests}:{tests.parent}", python=sys.executable, script=__file__)
@@ -115,10 +127,15 @@ def check_in_guest() -> None:
         sleep(2)
         with pytest.raises(CameraUnpluggedError):
             camera.capture(60)
-    UsbipCamera(lambda: make_jpeg(110))
+    usb = UsbipCamera(lambda: make_jpeg(110))
     device = wait_for_camera()
     with UvcCamera(device, device.choose_mode(), 8000) as camera:
         assert camera.preview(60) is not None
+        usb.reports_errors = True
+        sleep(1)
+        drops_frames = Path("/sys/module/uvcvideo/parameters/nodrop").read_text().strip() == "0"
+        with pytest.raises(CaptureTimeoutError if drops_frames else IncompleteFrameError):
+            camera.capture(60)
     sys.stdout.write(f"{PASSED}\n")
 
 

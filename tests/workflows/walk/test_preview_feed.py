@@ -1,6 +1,6 @@
 """Previews while aiming, camera reconnection, and the camera's own shutter button."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from time import monotonic, sleep
 from typing import Any
@@ -12,7 +12,13 @@ from support.requests import SHOOT, STOP_PREVIEW, ask
 from support.walks.live import ScriptedPreviews, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.autocapture.machine import Pace
-from fieldcam.errors import AnalysisError, CameraUnpluggedError, CaptureTimeoutError, FieldcamError
+from fieldcam.errors import (
+    AnalysisError,
+    CameraUnpluggedError,
+    CaptureTimeoutError,
+    FieldcamError,
+    IncompleteFrameError,
+)
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult, RingSource
 from fieldcam.types.state import CameraState
@@ -134,6 +140,40 @@ def test_repeated_camera_error_is_reported_once(
             pass
     wait_for_cue(walk)
     assert sum(isinstance(event, CameraFailed) for event in walk.listener.events) == 1
+
+
+def test_lasting_damage_of_the_previews_is_reported_once(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    walk.start()
+    errors = [IncompleteFrameError("The frames are torn.")] * 12
+
+    def refuse(deadline_s: float) -> Preview | None:
+        if errors:
+            raise errors.pop()
+        return walk.camera.next_preview
+
+    monkeypatch.setattr(walk.camera, "preview", refuse)
+    walk.send(MANUAL)
+    wait_for_cue(walk)
+    (failure,) = (event for event in walk.listener.events if isinstance(event, CameraFailed))
+    assert not failure.lost and walk.camera.opened == 1
+
+
+def test_each_new_error_on_opening_is_reported_once(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    errors = [ERRORS["unplugged"]] * 2 + [ERRORS["slow"]] * 2
+
+    def fail(pressed: Callable[[], None]) -> None:
+        if errors:
+            raise errors.pop(0)
+
+    monkeypatch.setattr(walk.camera, "watch_shutter", fail)
+    walk.start()
+    walk.listener.until(lambda state: state.camera is CameraState.READY)
+    failures = [event.error for event in walk.listener.events if isinstance(event, CameraFailed)]
+    assert failures == list(ERRORS.values())
 
 
 ERRORS: dict[str, FieldcamError] = {
