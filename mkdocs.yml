@@ -36,6 +36,7 @@ nav:
   - How-to guides:
       - how-to/use-a-phone.md
       - how-to/choose-a-camera.md
+      - how-to/build-a-flash-rig.md
       - how-to/connect-a-camera.md
       - how-to/calibrate.md
       - how-to/set-up-a-block.md

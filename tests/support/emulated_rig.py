@@ -36,6 +36,7 @@ class Bench:
         side: Sensor = SMALL,
     ) -> None:
         self.folder = folder
+        self.model = side.model
         self.bus = UsbBus()
         self.emulated: EmulatedRig = make_emulated_rig(self.bus, shape, source, side)
         self.emulated.plug()
@@ -51,6 +52,8 @@ class Bench:
 
     def write(self, settings: str) -> None:
         """Write camera.toml, which takes effect the next time the rig is opened."""
+        if self.model.is_active_low and "follower_edge" not in settings:
+            settings = f'follower_edge = "falling"\n{settings}'
         (self.folder / "camera.toml").write_text(settings)
 
     def arm(self, fault: Fault, times: float = 1, skip: int = 0) -> None:

@@ -17,7 +17,8 @@ import numpy as np
 
 from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.lighting import REFUSALS, LightingSwitch
+from fieldcam.camera.rig.features import REFUSALS
+from fieldcam.camera.rig.lighting import LightingSwitch
 from fieldcam.camera.rig.monitors import IdleTimer, ShutterWatch, is_line_high
 from fieldcam.camera.rig.opening import OpenRig
 from fieldcam.camera.rig.pairing import FramePair, Side, SideFrame, to_raw_pair
@@ -41,6 +42,8 @@ UNLIT_LEVEL = 12.0
 """The mean gray level below which an image may not have been lit by the flash."""
 FLASH_GAIN = 1.5
 """An image this many times brighter than daylight alone was lit by the flash."""
+MAX_SIDE_RATIO = 3.0
+"""Two images that the same flash has lit differ by less in their mean gray levels."""
 PREVIEW_TARGET_LEVEL = 90.0
 """The target mean gray level of previews."""
 MAX_PREVIEW_US, MIN_PREVIEW_US = 50_000.0, 20.0
@@ -119,7 +122,7 @@ def _collect_frames(waiting: Sequence[Future[Received]]) -> list[Received]:
         )
         raise CaptureTimeoutError(
             f"The {silent} camera did not send an image in time.",
-            "Check its cable and the sync wire between the cameras, and retake the photo.",
+            "Check its cable, the sync wire, and `sync_line` and `follower_line` in camera.toml.",
         ) from worst
     raise worst
 
@@ -388,17 +391,26 @@ class UsbStereoRig:
                 self._flashed_s = rig.leader.fired_s
 
     def _check_flash(self, pair: FramePair) -> None:
-        """Raise FlashError if the flash did not light the pair.
-
-        Both images are checked, because a hand may cover one lens.
-        """
+        """Raise FlashError unless the flash has lit both images."""
         per_us = self._aiming.per_us
         ambient = None if per_us is None else per_us * self._settings.exposure_us
         means = [measure_brightness(frame.image) for frame in (pair.left, pair.right)]
         if not any(has_flash(mean, ambient) for mean in means):
             raise FlashError(
                 "The flash did not fire.",
-                "Wait for it to charge, check its power and cable, and retake the photo.",
+                "Wait for it to charge, and check its power and cable. If it never fires, check"
+                " `strobe_line` and `strobe_inverted` in camera.toml.",
+            )
+        left, right = means
+        if max(means) > MAX_SIDE_RATIO * min(means):
+            other_edge = "falling" if self._settings.follower_edge == "rising" else "rising"
+            remedy = f'set `follower_edge = "{other_edge}"`'
+            if len(set(self.serials)) == 1:
+                remedy = "check `layout`"
+            raise FlashError(
+                f"Only the {Side.LEFT if left > right else Side.RIGHT} image is lit (brightness"
+                f" {left:.0f} and {right:.0f}).",
+                f"If nothing covers a lens, {remedy} in camera.toml.",
             )
 
     def _adjust_preview_exposure(self, left: SideFrame) -> None:

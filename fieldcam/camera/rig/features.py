@@ -4,8 +4,11 @@ Each feature is set and read back, and any that a camera lacks is reported.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum, auto
+
+from msgspec.structs import replace
 
 from fieldcam.camera.genapi.node_map import NodeMap, Value
 from fieldcam.camera.rig.settings import RigSettings
@@ -22,6 +25,10 @@ USER_OUTPUT = "UserOutput"
 EXPOSURE_ACTIVE = "ExposureActive"
 EXPOSURE_SIGNALS = (EXPOSURE_ACTIVE, "ExposureStartActive", "FlashActive", "FlashWindow", "Strobe")
 """The standard's name for a line source that rises with the exposure, then some vendors'."""
+STROBE_LINE, SYNC_LINE = "Line1", "Line2"
+"""The default lines, if a camera allows them."""
+REFUSALS = MissingFeatureError, FeatureAccessError, CameraRefusedError
+"""The errors of a camera that works, but does not accept a setting."""
 
 
 class Need(Enum):
@@ -48,6 +55,8 @@ class FeatureSetting:
     """Alternative selector entries, because the standard lets cameras choose which to offer."""
     alternative_values: tuple[str, ...] = ()
     """Other vendors' names for the value."""
+    key: str = ""
+    """The key in camera.toml that is at fault if the camera refuses this."""
 
     @property
     def label(self) -> str:
@@ -79,10 +88,12 @@ def adjust(features: NodeMap, wanted: Sequence[FeatureSetting]) -> AdjustmentRes
             continue
         try:
             written, found = _set(features, setting, done.changes)
-        except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
-            if setting.need is Need.MUST:
-                raise
+        except REFUSALS as error:
             warning = _prefix_entry(setting, error.message)
+            hint = f"Check `{setting.key}` in camera.toml." if setting.key else ""
+            if setting.need is Need.MUST:
+                raise type(error)(warning, hint or error.hint) from error
+            warning = f"{warning} {hint}".strip()
             if warning not in done.warnings:
                 done.warnings.append(warning)
             continue
@@ -152,29 +163,68 @@ class CameraRole(Enum):
     FOLLOWER = auto()
 
 
+def choose_lines(settings: RigSettings, features: NodeMap) -> RigSettings:
+    """Return the settings with a line for each one that is None, as the leader's features allow.
+
+    The sync wire uses the same line at both ends, so that must be able to trigger too. This gives
+    Line1 and Line2 on a FLIR Blackfly S, and Line2 and Line3 on a Basler ace.
+    """
+    taken = settings.trigger, settings.shutter_line, settings.charged_line, settings.sync_line
+    outputs = [line for line in _list_outputs(features) if line not in taken]
+    triggers: Sequence[str] = ()
+    with suppress(*REFUSALS):
+        triggers = [name for name in features.list_choices("TriggerSource") if "Line" in name]
+
+    def choose(preferred: str, allowed: Sequence[str]) -> str:
+        return allowed[0] if allowed and preferred not in allowed else preferred
+
+    strobe = choose(STROBE_LINE, outputs) if settings.strobe_line is None else settings.strobe_line
+    free = [line for line in outputs if line != strobe]
+    two_way = [line for line in free if line in triggers]
+    sync = settings.sync_line or choose(SYNC_LINE, two_way or free)
+    follower = settings.follower_line or choose(sync, triggers)
+    return replace(settings, strobe_line=strobe, sync_line=sync, follower_line=follower)
+
+
+def _list_outputs(features: NodeMap) -> list[str]:
+    """Return the lines that can be outputs, without making them so, which could short a wire."""
+    outputs = []
+    with suppress(*REFUSALS):
+        for line in features.list_choices("LineSelector"):
+            features.write("LineSelector", line)
+            is_writable = features.describe("LineMode")["access"] == "RW"
+            modes = (
+                features.list_choices("LineMode") if is_writable else [features.read("LineMode")]
+            )
+            if "Output" in modes:
+                outputs.append(line)
+    return outputs
+
+
 def plan_setup(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
-    """Return the adjustments that stay fixed while the camera is open, in order."""
+    """Return the adjustments that stay fixed while the camera is open, in order.
+
+    As for the other plans, the settings are those from `choose_lines`.
+    """
     named = (settings.shutter_line, settings.charged_line)
     inputs = [_line_mode(line, "Input", Need.SHOULD) for line in named if line]
     return [
         FeatureSetting("AcquisitionMode", "Continuous", need=Need.IF_PRESENT),
         *_image_format(settings),
         *_exposure(settings),
+        *_lines(settings, role),  # A line can trigger only once it is an input.
         *_trigger(settings, role),
-        *_lines(settings, role),
         *([] if role is CameraRole.FOLLOWER else inputs),
     ]
 
 
 def plan_sync(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments that make the leading camera trigger the other on each exposure."""
-    return [
-        _line_mode(settings.sync_line, "Output", Need.IF_PRESENT),
-        *_line_source(settings.sync_line, EXPOSURE_ACTIVE, Need.MUST),
-    ]
+    assert settings.sync_line is not None
+    return _output(settings.sync_line, EXPOSURE_ACTIVE, Need.MUST, "sync_line")
 
 
-def plan_line_off(features: NodeMap, line: str) -> list[FeatureSetting]:
+def plan_line_off(features: NodeMap, line: str | None) -> list[FeatureSetting]:
     """Return the adjustments that disable an output, such as that of the flash for previews.
 
     The standard does not require a line source `Off`. The fallbacks are a user output held low, and
@@ -240,11 +290,14 @@ def _exposure(settings: RigSettings) -> list[FeatureSetting]:
 def _trigger(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     """Return the adjustments that make a camera expose on its role's trigger source."""
     selector = ("TriggerSelector", "FrameStart")
-    others = ("ExposureStart",)
-    source = settings.follower_line if role is CameraRole.FOLLOWER else settings.trigger
+    others = ("ExposureStart", "FrameBurstStart")
+    key, source, edge = "trigger", settings.trigger, "RisingEdge"
+    if role is CameraRole.FOLLOWER and settings.follower_line:
+        key, source = "follower_line", settings.follower_line
+        edge = f"{settings.follower_edge.capitalize()}Edge"
     return [
-        FeatureSetting("TriggerSource", source, selector, Need.MUST, others),
-        FeatureSetting("TriggerActivation", "RisingEdge", selector, Need.IF_PRESENT, others),
+        FeatureSetting("TriggerSource", source, selector, Need.MUST, others, key=key),
+        FeatureSetting("TriggerActivation", edge, selector, Need.IF_PRESENT, others),
         FeatureSetting("TriggerDelay", 0.0, selector, Need.IF_PRESENT, others),
         FeatureSetting("TriggerMode", True, selector, Need.MUST, others),
     ]
@@ -253,6 +306,7 @@ def _trigger(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
 def _lines(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     """Return the I/O line adjustments for the flash and for synchronizing two cameras."""
     if role is CameraRole.FOLLOWER:
+        assert settings.follower_line is not None
         return [_line_mode(settings.follower_line, "Input", Need.IF_PRESENT)]
     found = [*_timer(settings), *plan_strobe(settings)]
     if role is CameraRole.LEADER:
@@ -265,16 +319,20 @@ def plan_strobe(settings: RigSettings) -> list[FeatureSetting]:
     line = settings.strobe_line
     if not line:
         return []
-    source = _line_source(line, settings.strobe_source, Need.SHOULD)
-    return [_line_mode(line, "Output", Need.IF_PRESENT), *source]
+    plan = _output(line, settings.strobe_source, Need.SHOULD, "strobe_line")
+    if (is_inverted := settings.strobe_inverted) is not None:
+        selector = ("LineSelector", line)
+        plan.append(FeatureSetting("LineInverter", is_inverted, selector, key="strobe_inverted"))
+    return plan
 
 
-def _line_source(line: str, source: str, need: Need) -> list[FeatureSetting]:
+def _output(line: str, source: str, need: Need, key: str) -> list[FeatureSetting]:
     """Return the adjustments that put a signal on a line. Hikrobot's lines also have a switch."""
     selector = ("LineSelector", line)
     others = EXPOSURE_SIGNALS if source == EXPOSURE_ACTIVE else ()
     return [
-        FeatureSetting("LineSource", source, selector, need, alternative_values=others),
+        FeatureSetting("LineMode", "Output", selector, Need.IF_PRESENT, key=key),
+        FeatureSetting("LineSource", source, selector, need, alternative_values=others, key=key),
         FeatureSetting("StrobeEnabled", True, selector, Need.IF_PRESENT),
     ]
 

@@ -7,12 +7,8 @@ camera's features and reads them back, and later ones repeat its few writes.
 from contextlib import suppress
 
 from fieldcam.camera.genapi.node_map import Value
-from fieldcam.camera.rig.features import adjust, plan_line_off, plan_strobe, plan_sync
+from fieldcam.camera.rig.features import REFUSALS, adjust, plan_line_off, plan_strobe, plan_sync
 from fieldcam.camera.rig.opening import OpenRig
-from fieldcam.errors import CameraRefusedError, FeatureAccessError, MissingFeatureError
-
-REFUSALS = MissingFeatureError, FeatureAccessError, CameraRefusedError
-"""The errors of a camera that works, but does not accept a setting."""
 
 
 class LightingSwitch:

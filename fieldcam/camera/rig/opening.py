@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import CameraRole, plan_setup
+from fieldcam.camera.rig.features import CameraRole, choose_lines, plan_setup
 from fieldcam.camera.rig.pairing import (
     LAYOUT_DESCRIPTIONS,
     PAIRINGS,
@@ -77,6 +77,7 @@ def open_rig(settings: RigSettings, cache: Path, usb: Usb) -> OpenRig:
             units.append(RigCamera(opened, cache, settings.feature_file))
             stack.callback(units[-1].close)
         leader = _choose_leader(settings, units)
+        settings = choose_lines(settings, leader.features)
         for unit in units:
             adjusted = unit.set_up(plan_setup(settings, _get_role(unit, leader, len(units))))
             log.info("camera %s was set up: %s", unit.serial, adjusted.values)

@@ -3,7 +3,7 @@
 import os
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Literal
 
 import msgspec
 from msgspec import Meta
@@ -51,16 +51,20 @@ class RigSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     pixel_format: _Name | None = None
     trigger: _Name = SOFTWARE
     """`Software`, or the line whose edge triggers a capture."""
-    strobe_line: str = "Line1"
-    """Empty if the rig fires its flash on its own."""
+    strobe_line: str | None = None
+    """Empty if the rig fires its flash on its own. For None, here and below, see `choose_lines`."""
+    strobe_inverted: bool | None = None
+    """Whether that output is inverted. None leaves it unchanged."""
     strobe_source: _Name = "ExposureActive"
     """`ExposureActive`, or a timer such as `Timer0Active`."""
     flash_us: _Duration | None = None
     """The flash duration if a timer drives it."""
-    sync_line: _Name = "Line2"
+    sync_line: _Name | None = None
     """The leader's output that triggers the follower."""
-    follower_line: _Name = "Line2"
+    follower_line: _Name | None = None
     """The follower's input."""
+    follower_edge: Literal["rising", "falling"] = "rising"
+    """The edge at that input with which the leader's exposure begins."""
     shutter_line: str = ""
     """The input of the shutter button, or empty if there is none."""
     charged_line: str = ""

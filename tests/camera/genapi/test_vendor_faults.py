@@ -70,7 +70,7 @@ def test_value_is_rounded_to_the_increment(kind: str, wanted: int, found: int) -
 
 @pytest.mark.parametrize("name", ["ExposureStartActive", "FlashActive"])
 def test_other_vendors_signals_drive_the_flash_and_the_sync_line(name: str) -> None:
-    planned = plan_setup(RigSettings(strobe_source="ExposureActive"), CameraRole.LEADER)
+    planned = plan_setup(RigSettings(strobe_line="Line1", sync_line="Line2"), CameraRole.LEADER)
     with open_nodes(enumeration("LineSource", "Off", name)) as features:
         done = adjust(features, [each for each in planned if each.name == "LineSource"])
     assert set(done.values.values()) == {name} and not done.warnings

@@ -1,8 +1,10 @@
 """The rig driver on emulated cameras: captures, previews and fault handling."""
 
+import re
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
 from unittest.mock import patch
@@ -12,7 +14,7 @@ import pytest
 from support.emulated_camera.camera import Camera
 from support.emulated_camera.descriptors import Identity, Speed
 from support.emulated_camera.faults import ALWAYS, Fault
-from support.emulated_camera.features import LINES, STROBE_LINE
+from support.emulated_camera.models import BASLER_ACE, GENERIC, MODELS
 from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
 from support.emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
@@ -44,6 +46,7 @@ from fieldcam.types import PixelFormat, RawPair
 
 pytestmark = pytest.mark.integration
 BRIEF_S = 0.15
+GUIDE = Path(__file__).parents[3] / "docs/how-to/build-a-flash-rig.md"
 
 
 @pytest.fixture(autouse=True)
@@ -52,10 +55,13 @@ def own_cache(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monk
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path_factory.getbasetemp() / "no-config"))
 
 
-@pytest.fixture
-def bench(tmp_path: Path) -> Bench:
-    """A rig of two cameras."""
-    return Bench(tmp_path)
+@pytest.fixture(params=["ace", "blackfly"])
+def bench(tmp_path: Path, request: pytest.FixtureRequest) -> Bench:
+    """A rig of two cameras, of each model that the guide names."""
+    return Bench(tmp_path, side=replace(SMALL, model=MODELS[request.param]))
+
+
+WITH_TIMER_AND_BUTTON = pytest.mark.parametrize("bench", ["generic"], indirect=True)
 
 
 def assert_pair(pair: RawPair) -> None:
@@ -396,6 +402,7 @@ def test_single_camera_is_not_a_rig(bench: Bench) -> None:
     assert bench.backend.open_handles == 0
 
 
+@WITH_TIMER_AND_BUTTON
 def test_timer_controls_the_flash_duration(bench: Bench) -> None:
     timed = 'strobe_source = "Timer0Active"\nflash_us = 150\n'
     with bench.opened(QUICK + timed) as rig:
@@ -404,6 +411,7 @@ def test_timer_controls_the_flash_duration(bench: Bench) -> None:
         assert 0.4 < half / rig.capture(DEADLINE_S).left.mean() < 0.65
 
 
+@WITH_TIMER_AND_BUTTON
 def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
     with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as rig:
         taken: list[RawPair] = []
@@ -422,6 +430,7 @@ def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
             rig.capture(BRIEF_S)
 
 
+@WITH_TIMER_AND_BUTTON
 def test_shutter_button_is_detected_between_captures(bench: Bench) -> None:
     pressed = threading.Semaphore(0)
     with bench.opened(QUICK + 'shutter_line = "Line0"\n') as rig:
@@ -455,7 +464,7 @@ def test_camera_added_while_idle_is_not_adopted(bench: Bench) -> None:
         rig.capture(DEADLINE_S)
         wait_until(lambda: bench.backend.open_handles == 0)
         # Its serial number would make it the left camera.
-        other = Camera(Identity("AAA-00"), SMALL, bench.emulated.head)
+        other = Camera(Identity("AAA-00"), bench.cameras[0].sensor, bench.emulated.head)
         bench.bus.plug(other)
         assert_pair(rig.capture(DEADLINE_S))
         assert not other.shutter.running
@@ -474,10 +483,41 @@ def test_corrected_layout_applies_on_the_next_open(bench: Bench) -> None:
 def test_flash_is_off_during_preview(bench: Bench) -> None:
     with bench.opened() as rig:
         rig.preview(DEADLINE_S)
-        strobe = LINES[STROBE_LINE]
-        assert bench.cameras[0].settings.chosen("LineSource", strobe) == "Off"
+        assert bench.emulated.head.flashes == 0
         rig.capture(DEADLINE_S)
-        assert bench.cameras[0].settings.chosen("LineSource", strobe) == "ExposureActive"
+        rig.preview(DEADLINE_S)
+        assert bench.emulated.head.flashes == 1
+
+
+def test_guides_settings_give_lit_pairs_and_previews(bench: Bench) -> None:
+    ace, blackfly = re.findall(r"```toml\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+    settings = ace if bench.model is BASLER_ACE else blackfly
+    with bench.opened(
+        settings.replace("LEFT_SERIAL", LEFT_SERIAL).replace("RIGHT_SERIAL", RIGHT_SERIAL)
+    ) as rig:
+        assert rig.notes == () and rig.preview(DEADLINE_S) is not None
+        assert_pair(rig.capture(DEADLINE_S))
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        'follower_edge = "rising"',
+        "strobe_inverted = true",
+        'follower_line = "Line9"',
+        'sync_line = "Line9"',
+    ],
+)
+def test_wrong_wiring_gives_an_error_that_names_its_setting(bench: Bench, setting: str) -> None:
+    with pytest.raises(DeviceError) as caught, bench.opened(QUICK + setting) as rig:
+        rig.capture(DEADLINE_S)
+    assert setting.split()[0] in caught.value.hint
+
+
+def test_camera_that_only_triggers_bursts_works(tmp_path: Path) -> None:
+    side = replace(SMALL, model=replace(GENERIC, trigger="FrameBurstStart"))
+    with Bench(tmp_path, side=side).opened() as rig:
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_preview_does_not_need_the_right_camera(bench: Bench) -> None:
@@ -551,6 +591,7 @@ def test_setup_and_errors_go_to_the_camera_log(bench: Bench) -> None:
     assert text.count("was set up") == 2
 
 
+@WITH_TIMER_AND_BUTTON
 def test_shutter_button_survives_a_device_error(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -568,6 +609,7 @@ def test_shutter_button_survives_a_device_error(
         assert pressed.wait(30)
 
 
+@WITH_TIMER_AND_BUTTON
 def test_internal_error_in_the_button_thread_is_raised(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:

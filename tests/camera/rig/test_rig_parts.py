@@ -176,7 +176,7 @@ def test_flash_is_disabled_with_an_available_line_source() -> None:
         adjust(features, plan_line_off(features, "Line1"))
         assert features.read("LineSource") == left
         assert (registers.memory[0], registers.memory[8], registers.memory[12]) == (1, mode, level)
-        assert adjust(features, plan_strobe(RigSettings())).warnings == []
+        assert adjust(features, plan_strobe(RigSettings(strobe_line="Line1"))).warnings == []
         assert features.read("LineSource") == "ExposureActive"
         assert features.read("LineMode") == "Output"
 

@@ -53,7 +53,10 @@ def test_all_settings_are_parsed() -> None:
         ("feature_file = 3", "feature_file"),
         ('right = "B"', "names the right camera but not the left"),
         ('left = "A"\nright = "A"', "names A as both the left and the right"),
-        ('shutter_line = "Line1"', "uses Line1 as both strobe_line and shutter_line"),
+        (
+            'strobe_line = "Line1"\nshutter_line = "Line1"',
+            "uses Line1 as both strobe_line and shutter_line",
+        ),
         ('strobe_line = "Line0"\ntrigger = "Line0"', "as both strobe_line and trigger"),
         ('strobe_line = "Line3"\ncharged_line = "Line3"', "as both strobe_line and charged_line"),
         ('left = "A"\nright = "B"\nlayout = "stacked"', "the stacked layout has only one"),

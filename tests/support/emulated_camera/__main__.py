@@ -24,6 +24,7 @@ from fieldcam.errors import SIGNAL_EXIT_BASE
 from .bus import UsbBus
 from .commands import Orders
 from .descriptors import Speed
+from .models import MODELS
 from .orchard import Orchard
 from .plugged_bus import PluggedBus, find_unsupported_reason
 from .scenes import gradients
@@ -42,7 +43,9 @@ def main() -> int:
         return MISUSED
     with _scenery(options) as scenery, PluggedBus(UsbBus()) as served:
         source = scenery or gradients(1440, 1080)
-        rig = make_emulated_rig(served.bus, options.shape, source, Sensor())
+        rig = make_emulated_rig(
+            served.bus, options.shape, source, Sensor(model=MODELS[options.model])
+        )
         rig.plug(Speed.HIGH if options.usb2 else Speed.SUPER)
         go_on = scenery.advance if scenery else lambda: None
         with closing(Orders(served.root / "orders", rig, go_on)) as orders:
@@ -77,6 +80,7 @@ def _scenery(options: argparse.Namespace) -> nullcontext[Orchard] | nullcontext[
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.support.emulated_camera")
     parser.add_argument("--shape", type=Shape, choices=list(Shape), default=Shape.TWO_DEVICES)
+    parser.add_argument("--model", choices=MODELS, default="generic", help="whose lines it has")
     parser.add_argument("--usb2", action="store_true", help="plug it into a USB 2 port")
     parser.add_argument("--gradients", action="store_true", help="no orchard, a test image")
     parser.add_argument("--seed", type=int, default=5, help="of the simulated block")

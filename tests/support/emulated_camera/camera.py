@@ -12,7 +12,7 @@ from .control import ControlChannel
 from .descriptors import CONTROL_IN, CONTROL_OUT, EVENT_IN, STREAM_IN, Identity, Speed
 from .events import event
 from .faults import Fault, Faults
-from .features import EVENTS, LINES, SHUTTER_LINE, STROBE_LINE, SYNC_LINE, table
+from .features import EVENTS, SHUTTER_LINE, table
 from .framing import Frame, transfers
 from .genapi_xml import description
 from .image_chunks import ExposureMetadata, with_chunks
@@ -40,6 +40,7 @@ class Camera:
     def __init__(self, identity: Identity, sensor: Sensor, head: Head) -> None:
         self.identity = identity
         self.sensor = sensor
+        self._model = sensor.model
         self.faults = Faults()
         self.commands = 0
         """The number of commands received on the control channel."""
@@ -49,7 +50,7 @@ class Camera:
         space = AddressSpace()
         sources = SOURCES.get(sensor.sides, ("Source0",))
         self._blocks_per_exposure = len(sources)
-        self.settings = Settings(table(sensor.size_px, sources), space)
+        self.settings = Settings(table(sensor.size_px, sources, sensor.model), space)
         self.xml = description(identity.model, self.settings.features, self.settings.slots)
         self.bootstrap = Bootstrap(identity, self.xml, sensor.file_kind, space)
         self.shutter = Shutter(self.settings)
@@ -99,7 +100,7 @@ class Camera:
             self._head.bus.changed.notify_all()
 
     def edge(self, line: str, rising: bool, now_ns: int) -> None:
-        index = LINES[line]
+        index = self._model.lines[line]
         if self.settings.chosen("LineMode", index) != "Input":
             return
         inverted = bool(self.settings.integer("LineInverter", index))
@@ -149,17 +150,19 @@ class Camera:
 
     def _expose(self, exposure: Exposure) -> None:
         """Expose, driving the flash and sync wire first so both cameras start together."""
-        strobe = self._output(STROBE_LINE, exposure)
-        if strobe and not self.faults.strikes(Fault.DARK):
+        strobe = self._output(self._model.strobe_line, exposure)
+        if strobe and self.sensor.sides is not Views.RIGHT and not self.faults.strikes(Fault.DARK):
             self._head.flash(*strobe)
-        if self._output(SYNC_LINE, exposure):
-            self._head.edge(self, SYNC_LINE, True, exposure.start_ns)
-            self._head.edge(self, SYNC_LINE, False, exposure.end_ns)
+        if self._output(self._model.sync_line, exposure):
+            self._head.edge(
+                self, self._model.sync_line, not self._model.is_active_low, exposure.start_ns
+            )
+            self._head.edge(self, self._model.sync_line, self._model.is_active_low, exposure.end_ns)
         self._exposing.append((exposure, self._head.lit_us(exposure), self._head.look(exposure)))
 
     def _output(self, line: str, exposure: Exposure) -> tuple[int, int] | None:
         """Return the interval in which this exposure raises a line, or None."""
-        index = LINES[line]
+        index = self._model.lines[line]
         if self.settings.chosen("LineMode", index) != "Output":
             return None
         if self.settings.integer("LineInverter", index):
@@ -178,15 +181,17 @@ class Camera:
         if not self._has_room():
             self._block_id += self._blocks_per_exposure
             return
+        stamped_ns = exposure.end_ns if self._model.stamps_end else exposure.start_ns
+        strobe = self._model.strobe_line
         swapped = self.faults.strikes(Fault.SWAPPED_CAMERAS)
         left, right = captures[::-1] if swapped else captures
         for source, image in enumerate(self._imager.images(left, right, exposure, lit_us)):
             facts = ExposureMetadata(
                 block_id=self._block_id,
-                timestamp_ns=self._clock.at(exposure.start_ns),
+                timestamp_ns=self._clock.at(stamped_ns),
                 exposure_us=exposure.length_us,
                 gain_db=self.settings.real("Gain"),
-                lines=int(bool(self._output(STROBE_LINE, exposure))) << LINES[STROBE_LINE],
+                lines=int(bool(self._output(strobe, exposure))) << self._model.lines[strobe],
                 source=source if self._blocks_per_exposure > 1 else None,
             )
             self._block_id += 1
@@ -274,7 +279,7 @@ class Camera:
     def _show_lines(self) -> None:
         level = self.settings.integer("UserOutputValue")
         outputs = 0
-        for line, index in LINES.items():
+        for line, index in self._model.lines.items():
             if self.settings.chosen("LineSource", index) == "UserOutput0":
-                outputs |= level << LINES[line]
+                outputs |= level << self._model.lines[line]
         self.settings.register("LineStatusAll").integer = outputs

@@ -7,12 +7,11 @@ cannot disagree.
 from dataclasses import dataclass
 from enum import Enum
 
+from .models import GENERIC, Model
 from .protocol import EXPOSURE_END_EVENT, SHUTTER_EVENT, Format
 from .registers import Access
 
-LINES = {"Line0": 0, "Line1": 1, "Line2": 2}
-"""The shutter button, the strobe output and the sync wire between two cameras."""
-SHUTTER_LINE, STROBE_LINE, SYNC_LINE = "Line0", "Line1", "Line2"
+SHUTTER_LINE = "Line0"
 OFF_ON = {"Off": 0, "On": 1}
 CHUNKS = {"FrameID": 0, "Timestamp": 1, "ExposureTime": 2, "Gain": 3, "LineStatusAll": 4}
 SOURCE_CHUNK_ID = 0x0106
@@ -87,6 +86,8 @@ class Scaled(Feature):
 class Choice(Feature):
     entries: dict[str, int]
     initial: int = 0
+    allowed: tuple[tuple[str, ...], ...] = ()
+    """The entries for each value of the selector, with the initial one first; or () for all."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,15 +138,17 @@ class Delivered(Feature):
     access: Access = Access.RO
 
 
-def table(sensor_px: tuple[int, int], sources: tuple[str, ...]) -> tuple[Feature, ...]:
+def table(
+    sensor_px: tuple[int, int], sources: tuple[str, ...], model: Model = GENERIC
+) -> tuple[Feature, ...]:
     """Return all features of a camera with this maximum (width, height) in pixels."""
     width, height = sensor_px
     return (
         *_device(),
         *_image_format(width, height, sources),
-        *_acquisition(),
+        *_acquisition(model),
         *_analog(),
-        *_lines(),
+        *_lines(model),
         *_events(),
         *_chunks(len(sources) > 1),
         *_transport(width * height),
@@ -251,9 +254,10 @@ def _side(name: str, longest: int, step: int, lock: Lock) -> Integer:
     )
 
 
-def _acquisition() -> tuple[Feature, ...]:
+def _acquisition(model: Model) -> tuple[Feature, ...]:
     of = "AcquisitionControl"
-    sources = {"Software": 0, **{name: 1 + index for name, index in LINES.items()}}
+    inputs = (line for line, modes in model.modes.items() if "Input" in modes)
+    sources = {"Software": 0, **{line: 1 + model.lines[line] for line in inputs}}
     edges = {"RisingEdge": 0, "FallingEdge": 1}
     return (
         Choice(
@@ -275,7 +279,7 @@ def _acquisition() -> tuple[Feature, ...]:
             maximum=120.0,
             initial=30.0,
         ),
-        Choice(name="TriggerSelector", category=of, entries={"FrameStart": 0}),
+        Choice(name="TriggerSelector", category=of, entries={model.trigger: 0}),
         Choice(name="TriggerMode", category=of, entries=OFF_ON, selector="TriggerSelector"),
         Choice(name="TriggerSource", category=of, entries=sources, selector="TriggerSelector"),
         Choice(name="TriggerActivation", category=of, entries=edges, selector="TriggerSelector"),
@@ -325,20 +329,21 @@ def _analog() -> tuple[Feature, ...]:
 
 
 LINE_MODES = {"Input": 0, "Output": 1}
-LINE_SOURCES = {"Off": 0, "ExposureActive": 1, "Timer0Active": 2, "UserOutput0": 3}
 
 
-def _lines() -> tuple[Feature, ...]:
+def _lines(model: Model) -> tuple[Feature, ...]:
     of, by = "DigitalIOControl", "LineSelector"
     timer = "CounterAndTimerControl"
+    modes = tuple(model.modes.values())
+    sources = {name: value for value, name in enumerate(model.line_sources)}
     return (
-        Choice(name=by, category=of, entries=LINES),
-        Choice(name="LineMode", category=of, entries=LINE_MODES, selector=by),
+        Choice(name=by, category=of, entries=model.lines),
+        Choice(name="LineMode", category=of, entries=LINE_MODES, selector=by, allowed=modes),
         Switch(name="LineInverter", category=of, selector=by),
-        Choice(name="LineSource", category=of, entries=LINE_SOURCES, selector=by),
+        Choice(name="LineSource", category=of, entries=sources, selector=by),
         Integer(name="LineStatusAll", category=of, access=Access.RO, volatile=True),
         Bits(name="LineStatus", category=of, of="LineStatusAll", selector=by),
-        Choice(name="UserOutputSelector", category=of, entries={"UserOutput0": 0}),
+        Choice(name="UserOutputSelector", category=of, entries={model.line_sources[-1]: 0}),
         Switch(name="UserOutputValue", category=of, selector="UserOutputSelector"),
         Choice(name="TimerSelector", category=timer, entries={"Timer0": 0}),
         Choice(

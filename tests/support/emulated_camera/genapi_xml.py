@@ -191,6 +191,11 @@ def _choice(place: _NodeBuilder, feature: Choice) -> None:
     for name, value in feature.entries.items():
         entry = SubElement(node, "EnumEntry", Name=name, NameSpace="Standard")
         _text(entry, "DisplayName", name)
+        if feature.selector and not all(name in names for names in feature.allowed):
+            mask = sum(1 << index for index, names in enumerate(feature.allowed) if name in names)
+            knife = f"{feature.name}Has{name}"
+            _knife(place.root, knife, f"({mask} >> INDEX) & 1", {"INDEX": feature.selector})
+            _text(entry, "pIsAvailable", knife)
         _text(entry, "Value", str(value))
     _text(node, "pValue", f"{feature.name}Reg")
     place.selects(node, feature)

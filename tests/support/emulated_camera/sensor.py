@@ -6,6 +6,7 @@ from enum import Enum
 import numpy as np
 
 from .bootstrap import FileKind
+from .models import GENERIC, Model
 from .scenes import AMBIENT, NOMINAL_US, Darkroom, Development, Image
 from .settings import Settings
 from .shutter import Exposure
@@ -38,6 +39,7 @@ class Sensor:
     """How long each ack takes."""
     blocks_kept: int = 32
     """The number of blocks buffered for a slow host; later blocks and their IDs are lost."""
+    model: Model = GENERIC
 
     @property
     def size_px(self) -> tuple[int, int]:

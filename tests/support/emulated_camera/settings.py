@@ -2,6 +2,7 @@
 
 import struct
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 
 from .features import Choice, Feature, Integer, Lock, Real, Scaled, Switch
 from .layout import BASE, STRIDE, end_of, laid_out
@@ -23,7 +24,7 @@ class Settings:
         for name, slot in self.slots.items():
             feature = self._by_name[name]
             self._registers[name] = tuple(
-                block.add(self._register(feature, slot.address + STRIDE * index))
+                block.add(self._register(_select(feature, index), slot.address + STRIDE * index))
                 for index in range(slot.count)
             )
 
@@ -95,6 +96,14 @@ class Settings:
             case Scaled(minimum=least, maximum=most, per_unit=unit):
                 return least <= number / unit <= most
         return True
+
+
+def _select(feature: Feature, index: int) -> Feature:
+    """Return a feature as it is for one value of its selector."""
+    if not (isinstance(feature, Choice) and feature.allowed):
+        return feature
+    entries = {name: feature.entries[name] for name in feature.allowed[index]}
+    return replace(feature, entries=entries, initial=next(iter(entries.values())))
 
 
 def _initial(feature: Feature) -> bytes:

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from .features import LINES
 from .settings import Settings
 
 READOUT_NS = 6_000_000
@@ -51,7 +50,7 @@ class Shutter:
     def triggers(self, source: str, rising: bool = True) -> bool:
         """Return whether the camera is waiting for this edge or command."""
         edge = "RisingEdge" if rising else "FallingEdge"
-        wanted = source not in LINES or self._settings.chosen("TriggerActivation") == edge
+        wanted = source == "Software" or self._settings.chosen("TriggerActivation") == edge
         return self.triggered and wanted and self._settings.chosen("TriggerSource") == source
 
     def fire(self, now_ns: int) -> Exposure | None:
