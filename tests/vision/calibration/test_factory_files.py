@@ -15,7 +15,12 @@ from export.simulator.cameras import CameraPreset
 from fieldcam.errors import CalibrationError, ExitCode
 from fieldcam.types import ImageU8, StereoPair
 from fieldcam.vision.calibration.formats.document import SUPPORTED_FORMATS
-from fieldcam.vision.calibration.formats.readers import load_camera, load_stereo_rig
+from fieldcam.vision.calibration.formats.readers import (
+    EQUIDISTANT_WARNING,
+    load_camera,
+    load_raw_camera,
+    load_stereo_rig,
+)
 from fieldcam.vision.calibration.history import find_current_calibration
 from fieldcam.vision.calibration.rectification import load_calibrated_camera
 from fieldcam.vision.calibration.rig import RigLens, StereoRig
@@ -62,10 +67,29 @@ def test_zed_offsets_and_rational_distortion_are_used(tmp_path: Path) -> None:
     assert distance_mm == pytest.approx(np.linalg.norm(POINT_MM), rel=2e-4)
 
 
+def test_newer_zed_minis_lens_is_opencvs_equidistant_model(tmp_path: Path) -> None:
+    """The lens is that of a real Mini, from issue 16 of Stereolabs' zed-opencv-native."""
+    terms = {"k1": -0.0386674, "k2": 0.0304795, "k3": -0.0237575, "k4": 0.0167972}
+    values = {"fx": 1547.39, "fy": 1546.96, "cx": 1116.98, "cy": 613.638, **terms}
+    lens = "".join(f"{key}={value}\n" for key, value in values.items())
+    stereo = ZED.read_text().partition("[STEREO]")[2]
+    path = write(tmp_path, f"[LEFT_CAM_2K]\n{lens}[RIGHT_CAM_2K]\n{lens}[STEREO]{stereo}")
+    rig, warnings = load_raw_camera(path)
+    assert isinstance(rig, StereoRig) and warnings == [EQUIDISTANT_WARNING]
+    to_corner = np.linspace((0, 0, 1), (0.97, 0.54, 1), 50)[:, None]
+    arguments = to_corner, np.zeros(3), np.zeros(3), rig.left.camera_matrix
+    expected_px, _ = cv2.fisheye.projectPoints(*arguments, np.array([*terms.values()]))
+    assert cv2.projectPoints(*arguments, rig.left.distortion)[0] == pytest.approx(
+        expected_px, abs=0.05
+    )
+    distance_mm = triangulate_mm(rig, [-0.003, 0.02, 0.001], [-63, 0, 0])
+    assert distance_mm == pytest.approx(np.linalg.norm(POINT_MM), rel=2e-4)
+
+
 @pytest.mark.parametrize(
     ("old", "new", "size_px", "message"),
     [
-        ("k2=0.026", "k2=0.026\nk3=0.01\nk4=0.002", None, "fisheye.*fieldcam calibrate"),
+        ("k2=0.026", "k2=0.026\nk3=0.01\nk4=-0.9", None, "fisheye.*fieldcam calibrate"),
         ("Baseline=63", "", None, "no entry baseline"),
         ("fx=1400", "fx=", None, "fx"),
         ("[STEREO]", "[STEREO", None, "not a valid ZED"),

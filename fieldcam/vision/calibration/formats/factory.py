@@ -16,9 +16,15 @@ from fieldcam.vision.calibration.formats.document import Array, CalibrationDocum
 from fieldcam.vision.calibration.formats.lenses import to_strings
 
 ZED_SECTION = re.compile(r"^[ \t]*\[(?:LEFT|RIGHT)_CAM_\w+\]", re.MULTILINE)
-ZED_RESOLUTIONS = {"2K": (2208, 1242), "FHD": (1920, 1080), "HD": (1280, 720), "VGA": (672, 376)}
-"""The width and height of each image, by the suffix of a ZED file's sections, largest first."""
+ZED_RESOLUTIONS = {"FHD": (1920, 1080), "2K": (2208, 1242), "HD": (1280, 720), "VGA": (672, 376)}
+"""The width and height of each image, by the suffix of a ZED file's sections, best first."""
 OPENCV_COEFFICIENTS = ("k1", "k2", "p1", "p2", "k3", "k4", "k5", "k6")
+MAX_FIT_ERROR_PX = 0.05
+"""How far the rational model may be from the equidistant model that it stands for."""
+FIT_MARGIN = 1.1
+"""The fit extends this far beyond the image's corners, for the rotation of the rectification."""
+WAS_EQUIDISTANT = "was_equidistant"
+"""The entry that marks a converted document with such a fit."""
 DEPTHAI_PINHOLE = 0
 """The `cameraType` of a perspective lens."""
 MIN_CROP_FRACTION = 0.74
@@ -48,7 +54,7 @@ def convert_factory(document: CalibrationDocument, size_px: Size | None) -> Cali
 
     Args:
         document: The parsed file.
-        size_px: The width and height of each image, or None for the camera's full resolution.
+        size_px: The width and height of each image, or None for the camera's usual resolution.
 
     Raises:
         CalibrationError: If the file is incomplete, lacks that size or describes a fisheye lens.
@@ -80,29 +86,75 @@ def _convert_zed(document: CalibrationDocument, size_px: Size | None) -> Calibra
     translation_mm = -_read_number(stereo, "baseline"), read_optional("ty"), read_optional("tz")
     lenses = [_read_zed_lens(document, side, name) for side in ("LEFT", "RIGHT")]
     rotation = _to_rotation_matrix(np.array(angles_rad))
-    return _build_document(document, sizes[name], lenses, rotation, np.array(translation_mm), "mm")
+    converted = _build_document(
+        document, sizes[name], lenses, rotation, np.array(translation_mm), "mm"
+    )
+    if _is_equidistant(_select_zed_distortion(document, "LEFT", name)):
+        return CalibrationDocument(document.path, {**converted.entries, WAS_EQUIDISTANT: "1"})
+    return converted
 
 
 def _read_zed_lens(document: CalibrationDocument, side: str, name: str) -> tuple[Array, Array]:
     """Return the (3, 3) camera matrix and the distortion of one side at one resolution."""
-    camera = lens = document.section(f"{side}_CAM_{name}")
-    if document.has(f"{side}_DISTO"):  # The rational model, which fits the corners better.
-        lens = document.section(f"{side}_DISTO")
-    if any(
-        calibration_document.has("k4") and not calibration_document.has("p1")
-        for calibration_document in (camera, lens)
-    ):
-        raise document.make_error(
-            "has k1 to k4 without p1, which appears to be a fisheye model. fieldcam cannot use it.",
-            CALIBRATE_HINT,
-        )
+    camera = document.section(f"{side}_CAM_{name}")
+    lens = _select_zed_distortion(document, side, name)
     fx, fy, cx, cy = (_read_number(camera, key) for key in ("fx", "fy", "cx", "cy"))
+    matrix = np.array([[fx, 0, cx], [0, fy, cy], [0, 0, 1]])
+    if _is_equidistant(lens):
+        return matrix, _fit_rational_model(lens, matrix, ZED_RESOLUTIONS[name])
     # Old files have only k1 and k2, which means that the other terms are zero.
     distortion = [
         _read_number(lens, key) if lens.has(key) or key in ("k1", "k2") else 0.0
         for key in OPENCV_COEFFICIENTS
     ]
-    return np.array([[fx, 0, cx], [0, fy, cy], [0, 0, 1]]), np.array(distortion)
+    return matrix, np.array(distortion)
+
+
+def _select_zed_distortion(
+    document: CalibrationDocument, side: str, name: str
+) -> CalibrationDocument:
+    """Return the section with one side's distortion. A separate one fits the corners better."""
+    camera = document.section(f"{side}_CAM_{name}")
+    if document.has(f"{side}_DISTO") and not _is_equidistant(camera):
+        return document.section(f"{side}_DISTO")
+    return camera
+
+
+def _is_equidistant(lens: CalibrationDocument) -> bool:
+    """Return whether a section has only k1 to k4, as Stereolabs' ROS 2 wrapper tests it."""
+    terms = {key for key in OPENCV_COEFFICIENTS if lens.has(key) and _read_number(lens, key)}
+    has_k4 = "k4" in terms or (lens.has("k4") and not lens.has("p1"))
+    return has_k4 and terms <= {"k1", "k2", "k3", "k4"}
+
+
+def _fit_rational_model(lens: CalibrationDocument, matrix: Array, size_px: Size) -> Array:
+    """Return the (8,) `OPENCV_COEFFICIENTS` that equal an equidistant lens within its image.
+
+    In that model, a ray at the angle t lands at the radius t (1 + k1 t² + k2 t⁴ + k3 t⁶ + k4 t⁸).
+    Converting it here leaves one lens model for all other code.
+    """
+    terms = [1.0, *(_read_number(lens, key) for key in ("k1", "k2", "k3", "k4"))]
+    focal_px = matrix[0, 0]
+    center_px = matrix[:2, 2]
+    corner_px = np.linalg.norm(np.maximum(center_px, size_px - center_px))
+    angles_rad = np.linspace(0.001, 1.3, 2000)
+    radii = angles_rad * np.polynomial.polynomial.polyval(angles_rad**2, terms)
+    count = int(np.argmax(radii * focal_px > FIT_MARGIN * corner_px))
+    if count > len(OPENCV_COEFFICIENTS):
+        tangents = np.tan(angles_rad[:count])
+        scales = radii[:count] / tangents
+        powers = tangents[:, None] ** (2, 4, 6)
+        # The full model may have a pole within the image. One with fewer terms then serves.
+        for order in (3, 2, 1):
+            design = np.hstack([powers, -scales[:, None] * powers[:, :order]])
+            solution = np.pad(np.linalg.lstsq(design, scales - 1)[0], (0, 3 - order))
+            divisors = 1 + powers @ solution[3:]
+            errors_px = ((1 + powers @ solution[:3]) / divisors - scales) * tangents * focal_px
+            if divisors.min() > 0 and np.abs(errors_px).max() < MAX_FIT_ERROR_PX:
+                return np.insert(solution, 2, (0.0, 0.0))
+    raise lens.make_error(
+        "describes a fisheye lens, which fieldcam cannot rectify.", CALIBRATE_HINT
+    )
 
 
 def _to_rotation_matrix(vector_rad: Array) -> Array:

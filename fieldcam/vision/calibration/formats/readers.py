@@ -19,6 +19,7 @@ from fieldcam.vision.calibration.formats.document import (
     Array,
     CalibrationDocument,
 )
+from fieldcam.vision.calibration.formats.factory import WAS_EQUIDISTANT
 from fieldcam.vision.calibration.formats.lenses import NOT_SET, read_lens
 from fieldcam.vision.calibration.formats.sources import (
     EXTRINSICS,
@@ -58,6 +59,10 @@ _WORDS = {
 }
 """The words that, with a side and without punctuation or case, also name those entries."""
 _SIDES = {"1": "l|left", "2": "r|right"}
+EQUIDISTANT_WARNING = (
+    "This file has the lens model of newer ZED Minis, which was never tried on real frames. Run"
+    " `fieldcam check-accuracy` before you trust any size."
+)
 PLACEHOLDER_WARNING = (
     "This file has only design values, so it is probably a placeholder and not this camera's"
     " calibration. Check the serial number, or calibrate with a board."
@@ -251,6 +256,10 @@ def load_raw_camera(
     else:
         found = load_camera(path, size_px)
     if isinstance(found, StereoRig):
+        if any(
+            document.has(WAS_EQUIDISTANT) for document in open_documents(path, size_px).values()
+        ):
+            return found, [EQUIDISTANT_WARNING]
         return found, [PLACEHOLDER_WARNING] if found.is_placeholder else []
     return found, [ONE_LENS_WARNING] if _is_raw_lens(path) else []
 

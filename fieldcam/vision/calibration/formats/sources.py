@@ -260,7 +260,7 @@ PAIRS = ({INTRINSICS, EXTRINSICS}, {LEFT, RIGHT})
 def open_documents(path: Path, size_px: tuple[int, int] | None = None) -> Documents:
     """Parse a calibration file, tarball or folder, or raise CalibrationError.
 
-    A factory calibration is read for images of `size_px`, by default its full resolution.
+    A factory calibration is read for images of `size_px`, by default its usual resolution.
     """
     if path.is_dir():
         return _parse_files(path, _read_folder(path))
