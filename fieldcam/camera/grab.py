@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 from time import perf_counter
@@ -17,6 +17,11 @@ from fieldcam.types import ImageU8, RawPair, ReasonCode, StereoPair
 
 SATURATED = 255
 """A pixel with this value is saturated."""
+MAX_CENTER_OFFSET = 0.06
+"""In image widths. The lenses' centers differ, so distant things have a negative raw disparity.
+
+At 40 cm, the disparity of the cameras that we name is about twice as much.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,9 +93,10 @@ def _check_pairing(pair: StereoPair) -> ReasonCode | None:
     from fieldcam.vision.verdict import judge_pairing
 
     matches = match_patches(
-        as_gray(pair.left), as_gray(pair.right), get_central_region(*pair.size_px)
+        as_gray(pair.left), as_gray(pair.right), get_central_region(*pair.size_px), is_raw=True
     )
-    finding = judge_pairing(matches)
+    offset_px = np.array([MAX_CENTER_OFFSET * pair.size_px[0], 0])
+    finding = judge_pairing(replace(matches, shifts_px=matches.shifts_px + offset_px))
     return None if finding is None else finding[1].code
 
 

@@ -41,6 +41,8 @@ PATCH_PX, FINE_PATCH_PX = 19, 41
 """The patch side at coarse and at full resolution."""
 REACH_X, REACH_Y = 110, 12
 """The coarse search radius in coarse pixels, or 440 by 48 px at full resolution."""
+RAW_REACH_Y = 30
+"""Before rectification, the rows of real ZEDs differ by up to 54 px."""
 FINE_REACH_PX = 6
 MAX_PATCHES, MAX_RETRY_PATCHES = 24, 96
 MIN_FOUND = 0.4
@@ -128,11 +130,14 @@ class PatchMatches:
         return bool(as_moved < PARALLAX_GAIN * as_turned)
 
 
-def match_patches(left: ImageU8, right: ImageU8, region: Region) -> PatchMatches:
+def match_patches(
+    left: ImageU8, right: ImageU8, region: Region, is_raw: bool = False
+) -> PatchMatches:
     """Find textured patches of the left image in the right one and measure their shifts.
 
     Patches come from `region`. If few of them match, as when leaves are close, many more are taken
-    from the middle of the image. Both images are (H, W) grayscale.
+    from the middle of the image. Both images are (H, W) grayscale. In a pair that `is_raw`, more
+    rows are searched.
     """
     size = (left.shape[1] // COARSE_FACTOR, left.shape[0] // COARSE_FACTOR)
     small = [
@@ -140,9 +145,10 @@ def match_patches(left: ImageU8, right: ImageU8, region: Region) -> PatchMatches
         for i in (left, right)
     ]
     middle = get_central_region(left.shape[1], left.shape[0])
+    reach = REACH_X, RAW_REACH_Y if is_raw else REACH_Y
     for area, most in ((region, MAX_PATCHES), (middle, MAX_RETRY_PATCHES)):
         spots = _find_features(small[0], area, most)
-        shifts = (_match_feature(left, right, small, spot) for spot in spots)
+        shifts = (_match_feature(left, right, small, spot, reach) for spot in spots)
         found = [shift for shift in shifts if shift is not None]
         if len(found) >= MIN_FOUND * len(spots):
             break
@@ -166,14 +172,18 @@ def _find_features(small: ImageU8, region: Region, most: int) -> list[tuple[int,
 
 
 def _match_feature(
-    left: ImageU8, right: ImageU8, small: list[ImageU8], spot: tuple[int, int]
+    left: ImageU8,
+    right: ImageU8,
+    small: list[ImageU8],
+    spot: tuple[int, int],
+    reach: tuple[int, int],
 ) -> tuple[float, float] | None:
     """Return a left patch's (x, y) shift between the images, or None without a match.
 
     The patch at `spot` is matched in the downsampled pair `small`, and then refined at full
     resolution.
     """
-    coarse = _find_best_match(small[0], small[1], spot, spot, PATCH_PX, (REACH_X, REACH_Y))
+    coarse = _find_best_match(small[0], small[1], spot, spot, PATCH_PX, reach)
     if coarse is None or coarse[2] < MIN_SCORE:
         return None
     start = (spot[0] * COARSE_FACTOR, spot[1] * COARSE_FACTOR)

@@ -187,7 +187,7 @@ NEAR, FAR = WIDE[:, 80:560], WIDE[:, 160:]
     [
         (NEAR, FAR, None, ""),
         (FAR, NEAR, "swapped_eyes", "image, so the cameras are swapped"),
-        (WIDE[:, :320], WIDE[:, 320:], "mispaired", "Check `layout`"),
+        (WIDE[:, :320], WIDE[:, 320:], "mispaired", "check `layout`"),
         (np.full_like(NEAR, 90), np.full_like(NEAR, 90), None, ""),
     ],
     ids=["in order", "swapped", "halves of one image", "nothing to be seen"],

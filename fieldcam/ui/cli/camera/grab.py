@@ -25,8 +25,9 @@ STEREO_WARNINGS = {
     " cameras are swapped. Exchange `left` and `right` in camera.toml"
     " (see docs/how-to/connect-a-camera.md). For a side-by-side camera, `fieldcam calibrate`"
     " records the order.",
-    ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in"
-    " camera.toml, and whether something is blocking one lens.",
+    ReasonCode.MISPAIRED: "The left and right images show different scenes. Aim at something"
+    " 40 cm away. If this stays, check `layout` in camera.toml, and"
+    " whether something is blocking one lens.",
 }
 """The warnings about the order of the left and right images."""
 
