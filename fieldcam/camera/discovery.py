@@ -15,7 +15,14 @@ from fieldcam.camera.rig.opening import OpenRig, Usb, choose_cameras, open_rig
 from fieldcam.camera.rig.settings import RigSettings, load_settings
 from fieldcam.camera.usb3vision.devices import get_cache_folder
 from fieldcam.camera.uvc.camera import UvcCamera
-from fieldcam.camera.uvc.devices import USB3_HINT, UvcDevice, choose_device, list_devices
+from fieldcam.camera.uvc.devices import (
+    USB3_HINT,
+    ZED_SENSOR_IDS,
+    UvcDevice,
+    choose_device,
+    find_missing_link,
+    list_devices,
+)
 from fieldcam.camera.uvc.v4l2 import Mode
 from fieldcam.errors import (
     CalibrationError,
@@ -39,7 +46,7 @@ class CameraFinder:
         self._serials: tuple[str, str] | None = None
         self._uvc: UvcDevice | None = None
 
-    def open(self) -> StereoCamera:
+    def open(self) -> UvcCamera | UsbStereoRig:
         """Open the camera with the settings in `camera.toml`, which is read on every call.
 
         Raises:
@@ -95,8 +102,16 @@ def find_full_resolution(data: Path | None) -> tuple[int, int] | None:
     return mode.half_px
 
 
+def find_zed_serial(data: Path | None) -> str | None:
+    """Return the serial number of the attached ZED, or None if there is none that reports it."""
+    device = choose_device(list_devices(), load_settings(data).left)
+    if device is None or device.usb_id not in ZED_SENSOR_IDS or not device.has_own_serial:
+        return None
+    return device.serial
+
+
 def choose_calibrated_mode(device: UvcDevice, data: Path | None) -> Mode:
-    """Return the mode that the data folder's calibration is for, or else the largest.
+    """Return the mode that the data folder's calibration is for, or else the best.
 
     Raises:
         DeviceError: If the camera has no usable mode, or if it lacks the calibrated one because
@@ -124,12 +139,17 @@ def _find_uvc(settings: RigSettings, usb: Usb, last: UvcDevice | None = None) ->
     """Return the UVC camera to use, or None to use a rig. `last` is the one that was in use."""
     devices = list_devices()
     device = choose_device(devices, settings.left, last)
+    missing_link = find_missing_link() if device is None else None
     if last is not None and device is None:
-        raise CameraUnpluggedError("The camera was unplugged.", "Check its cable at both ends.")
-    if settings.left is None and last is None and devices:
+        raise missing_link or CameraUnpluggedError(
+            "The camera was unplugged.", "Check its cable at both ends."
+        )
+    if missing_link or (settings.left is None and last is None and devices):
         with suppress(UsbLibraryError):
             if usb.cameras():
                 return None
+        if missing_link:
+            raise missing_link
         # A camera that cannot be queried may be the stereo camera.
         device = device or next((device for device in devices if device.error is not None), None)
     if device is not None and device.error is not None:

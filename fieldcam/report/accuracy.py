@@ -20,7 +20,7 @@ from fieldcam.types.accuracy import (
 
 CAUSES = (
     "Board square size: the bias is the same at every distance, and equals the error in\n"
-    "  --square-mm. Measure ten squares with calipers, and calibrate again.",
+    "  --square-mm. Measure several squares with calipers, and calibrate again.",
     "Print scale: likewise, but the printer may have scaled the two directions\n"
     "  differently. Measure the board both ways, and print it again at 100%.",
     "A moved lens: the error changes with distance, or photos are reported as shifted.\n"

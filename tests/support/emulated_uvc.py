@@ -59,7 +59,11 @@ MODULE = (
     Format(b"MJPG", 1280, 480, 60),
     Format(b"YUYV", 3200, 1200, 2),
 )
-ZED = (Format(b"YUYV", 4416, 1242, 15), Format(b"YUYV", 1344, 376, 60))
+ZED = (
+    Format(b"YUYV", 4416, 1242, 15),
+    Format(b"YUYV", 3840, 1080, 30),
+    Format(b"YUYV", 1344, 376, 60),
+)
 WEBCAM = (Format(b"MJPG", 1920, 1080, 30), Format(b"YUYV", 640, 240, 30))
 
 
@@ -71,6 +75,7 @@ class Camera:
     name: str = "3D USB Camera"
     serial: str = "01.00.00"
     speed_mbps: int = 480
+    usb_id: str = "32e4:2b10"
     is_permitted: bool = True
     has_controls: bool = True
     has_timestamps: bool = True
@@ -285,15 +290,24 @@ class VideoBus:
     def environment(self) -> dict[str, str]:
         return {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
 
+    def add_usb_device(self, port: str, usb_id: str, **attributes: object) -> Path:
+        """Make a device appear in sysfs, and return its folder."""
+        usb = self.root / "sys/devices/usb1" / port
+        usb.mkdir(parents=True)
+        vendor, product = usb_id.split(":")
+        for name, value in {"idVendor": vendor, "idProduct": product, **attributes}.items():
+            (usb / name).write_text(f"{value}\n")
+        (self.root / "sys/bus/usb/devices" / port).symlink_to(f"../../../devices/usb1/{port}")
+        return usb
+
     def plug(self, camera: Camera) -> Camera:
         """Attach a camera with a video node and a metadata node, under new numbers."""
         camera.number, camera.owner = len(self._listeners), None
-        usb = self.root / f"sys/devices/usb1/1-{camera.number + 1}"
-        attributes = {"idVendor": "32e4", "idProduct": "2b10", "speed": camera.speed_mbps}
-        usb.mkdir(parents=True)
-        for name, value in (attributes | {"product": camera.name, "serial": camera.serial}).items():
-            (usb / name).write_text(f"{value}\n")
-        self._links[camera] = []
+        port = f"1-{camera.number + 1}"
+        usb = self.add_usb_device(
+            port, camera.usb_id, speed=camera.speed_mbps, product=camera.name, serial=camera.serial
+        )
+        self._links[camera] = [self.root / "sys/bus/usb/devices" / port]
         for index in range(2):
             name = f"video{camera.number + index}"
             entry, node = usb / f"1.0/video4linux/{name}", self.root / "dev" / name

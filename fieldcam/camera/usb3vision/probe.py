@@ -37,6 +37,7 @@ from fieldcam.camera.usb3vision.pyusb_transport import (
 )
 from fieldcam.camera.usb3vision.transport import LinkSpeed
 from fieldcam.errors import (
+    CameraPermissionError,
     CameraRefusedError,
     CameraUnpluggedError,
     DeviceError,
@@ -253,6 +254,7 @@ def _record_problems(report: CameraReport) -> Iterator[None]:
         report.problems.append(str(error))
 
 
+VIDEO_CLASS = 0x0E
 NON_CAMERA_CLASSES = frozenset((_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS))
 """The interface classes of devices that are certainly not cameras."""
 
@@ -317,6 +319,8 @@ def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:
     indices = (device.iManufacturer, device.iProduct, device.iSerialNumber)
     names, error = read_strings(device, indices)
     store = b"" if error else _object_store(device)
+    if isinstance(error, CameraPermissionError) and VIDEO_CLASS in interface_classes(raw):
+        error = None  # A UVC camera is used through its video device, and needs no such access.
     return UsbDevice(
         (device.idVendor, device.idProduct),
         device.bus or 0,

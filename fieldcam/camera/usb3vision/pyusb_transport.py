@@ -64,7 +64,7 @@ _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
         CameraPermissionError,
         "You do not have permission to use the camera.",
         f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} and then run `sudo udevadm control"
-        " --reload` and reconnect the camera.",
+        " --reload` and reconnect the camera. Without a local login, also join the group plugdev.",
     ),
     errno.EBUSY: (
         CameraBusyError,

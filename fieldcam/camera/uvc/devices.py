@@ -23,6 +23,7 @@ from fieldcam.errors import (
 )
 
 SYSFS = Path("/sys/class/video4linux")
+USB_SYSFS = Path("/sys/bus/usb/devices")
 STABLE_FOLDERS = (Path("/dev/v4l/by-id"), Path("/dev/v4l/by-path"))
 """udev's links to the video devices, whose own numbers change when they are plugged in again."""
 FORMATS = ("YUYV", "MJPG")
@@ -30,14 +31,26 @@ FORMATS = ("YUYV", "MJPG")
 MIN_STEREO_ASPECT = 2.5
 MIN_FPS = 5.0
 """A slower mode would delay the verdict by most of a second."""
+AMPLE_WIDTH_PX, AMPLE_FPS = 1920, 29.0
+"""A mode with both is preferred to a larger one.
+
+A ZED's 1080p has the focal length of its 2K, but half the readout time and motion blur.
+"""
+ZED_SENSOR_IDS = {"2b03:f682": "2b03:f681", "2b03:f780": "2b03:f781", "2b03:f880": "2b03:f881"}
+"""By the USB ID of a ZED Mini, 2 or 2i, that of its motion sensor, which needs only USB 2.
+
+Only that device reports the camera's serial number (Stereolabs, zed-open-capture).
+"""
+SHARED_SERIALS = ("01.00.00", "OV0001")
+"""What every ELP module, and the video device of every ZED 2i, reports."""
 USB3_MBPS = 5000
 MIN_VIEW_WIDTH_PX = 1280
 """A narrower image shows less than half a meter at the coarsest usable resolution."""
 PREVIEW_DOWNSAMPLE = 3
 USB3_HINT = "Use a USB 3 port and cable, without a hub."
-RULE_HINT = (
-    "Run `fieldcam camera rule | sudo tee /etc/udev/rules.d/60-fieldcam-camera.rules`, and plug the"
-    " camera in again."
+PERMISSION_HINT = (
+    "Join the group video with `sudo usermod -aG video $USER`, and log in again. If that does not"
+    " help, install the rule from `fieldcam camera rule`."
 )
 
 
@@ -70,12 +83,17 @@ class UvcDevice:
         """Whether the camera is known to be connected at less than USB 3 speed."""
         return self.speed_mbps is not None and self.speed_mbps < USB3_MBPS
 
+    @property
+    def has_own_serial(self) -> bool:
+        """Whether `serial` may tell it from another camera of its model."""
+        return self.serial not in (self.usb_id, *SHARED_SERIALS)
+
     def is_named(self, name: str) -> bool:
         """Return whether `name` is the camera's serial number or a path of its device file."""
         return name in (self.serial, self.path) or str(Path(name).resolve()) == self.node
 
     def choose_mode(self, half_px: tuple[int, int] | None = None) -> Mode:
-        """Return the mode whose halves have the size `half_px`, or else the largest mode.
+        """Return the mode whose halves have the size `half_px`, or else the best for a walk.
 
         Raises:
             UnsupportedCameraError: If the camera has no mode in a supported format.
@@ -90,10 +108,11 @@ class UvcDevice:
                 "Run `fieldcam camera probe` to see its modes.",
             )
 
-        def rank(mode: Mode) -> tuple[bool, bool, int, float, int]:
+        def rank(mode: Mode) -> tuple[float, ...]:
             is_fast = mode.fps is None or mode.fps >= MIN_FPS
-            order = -FORMATS.index(mode.fourcc)
-            return mode.half_px == half_px, is_fast, _count_pixels(mode), mode.fps or 0, order
+            is_ample = mode.half_px[0] >= AMPLE_WIDTH_PX and (mode.fps or 0) >= AMPLE_FPS
+            quality = _count_pixels(mode), mode.fps or 0, -FORMATS.index(mode.fourcc)
+            return mode.half_px == half_px, is_ample, is_fast, *quality
 
         return max(usable, key=rank)
 
@@ -115,6 +134,17 @@ def list_devices() -> tuple[UvcDevice, ...]:
     system.require_linux("A live camera")
     found = (_inspect(entry) for entry in _list_folder(SYSFS) if entry.name.startswith("video"))
     return tuple(sorted(filter(None, found), key=lambda device: device.path))
+
+
+def find_missing_link() -> DeviceError | None:
+    """Return an error if a ZED is plugged in, but only its motion sensor has appeared."""
+    for video_id, sensor_id in ZED_SENSOR_IDS.items():
+        if len(_find_usb_devices(sensor_id)) > len(_find_usb_devices(video_id)):
+            return CameraRefusedError(
+                f"A ZED is plugged in ({sensor_id}), but it has no USB 3 link.",
+                f"Turn over the USB-C plug at the camera. {USB3_HINT}",
+            )
+    return None
 
 
 def choose_device(
@@ -141,7 +171,7 @@ def choose_device(
 def to_device_error(name: str, error: OSError) -> DeviceError:
     """Explain why the camera called `name` could not be opened or queried."""
     if isinstance(error, PermissionError):
-        return CameraPermissionError(f"You do not have permission to use {name}.", RULE_HINT)
+        return CameraPermissionError(f"You do not have permission to use {name}.", PERMISSION_HINT)
     if error.errno == errno.EBUSY:
         return CameraBusyError(f"Another program is using {name}.", "Close that program.")
     if error.errno == errno.ENOSPC:
@@ -158,9 +188,12 @@ def _inspect(entry: Path) -> UvcDevice | None:
     """Describe the node of a sysfs entry, or return None if it captures no USB video."""
     usb = (entry / "device").resolve().parent
     node = f"/dev/{entry.name}"
-    if not (vendor := _read_attribute(usb / "idVendor")):
+    if not _read_attribute(usb / "idVendor"):
         return None
-    usb_id = f"{vendor}:{_read_attribute(usb / 'idProduct')}"
+    usb_id = _read_usb_id(usb)
+    serial = _read_attribute(usb / "serial")
+    if usb_id in ZED_SENSOR_IDS and len(sensors := _find_usb_devices(ZED_SENSOR_IDS[usb_id])) == 1:
+        serial = _read_attribute(sensors[0] / "serial")
     speed = _read_attribute(usb / "speed")
     links = (link for folder in STABLE_FOLDERS for link in _list_folder(folder))
     device = UvcDevice(
@@ -168,7 +201,7 @@ def _inspect(entry: Path) -> UvcDevice | None:
         path=next((str(link) for link in links if link.resolve().name == entry.name), node),
         name=_read_attribute(usb / "product") or f"Camera {usb_id}",
         usb_id=usb_id,
-        serial=_read_attribute(usb / "serial") or usb_id,
+        serial=serial or usb_id,
         speed_mbps=float(speed) if speed.replace(".", "", 1).isdecimal() else None,
     )
     try:
@@ -182,6 +215,14 @@ def _inspect(entry: Path) -> UvcDevice | None:
         if is_metadata or isinstance(failure, CameraUnpluggedError):
             return None
         return replace(device, error=failure)
+
+
+def _find_usb_devices(usb_id: str) -> list[Path]:
+    return [usb for usb in _list_folder(USB_SYSFS) if _read_usb_id(usb) == usb_id]
+
+
+def _read_usb_id(usb: Path) -> str:
+    return f"{_read_attribute(usb / 'idVendor')}:{_read_attribute(usb / 'idProduct')}"
 
 
 def _list_folder(folder: Path) -> Iterable[Path]:

@@ -29,7 +29,7 @@ CAPTURE_TIMEOUT_S = 5.0
 OWN_SQUARES, OWN_SQUARE_MM = (9, 6), 20.0
 """The board that `--print-board` makes by default."""
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
-MEASURE_HINT = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
+ZED_FILE = re.compile(r"SN0*(\d+).*\.conf", re.ASCII | re.IGNORECASE)
 COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
 
 
@@ -233,7 +233,11 @@ def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> Non
     write_target(out, encode_pdf([make_board_sheet(board, paper)], paper))
     file = {"file": str(out), "paper": paper_name}
     size = f"{board.columns}x{board.rows} squares of {board.square_mm:g} mm"
-    lines = (f"{out}: {board.kind}, {size}.", PRINT_HINT, MEASURE_HINT)
+    count = max(board.columns, board.rows)
+    measure = (
+        f"Glue it to something stiff and flat. Measure {count} squares, and divide by {count}."
+    )
+    lines = (f"{out}: {board.kind}, {size}.", PRINT_HINT, measure)
     emit_either(as_json, {**file, "board": board_report(board)}, lines)
 
 
@@ -249,10 +253,11 @@ def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool
     from fieldcam.vision.calibration.rig import StereoRig, format_rectified_calibration
 
     attached = None if out else find_full_resolution(find_data_path(data))
+    serials = None if out else _match_factory_file(path, find_data_path(data))
     found, warnings = load_raw_camera(path, attached)
     if isinstance(found, StereoRig):
         camera = found.rectified
-        files = format_calibration_files(found, read_serials(path))
+        files = format_calibration_files(found, serials or read_serials(path))
     else:
         camera = found
         files = {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
@@ -270,6 +275,25 @@ def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool
     document = {"out": str(target), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
     details = {"rectified": {"focal_px": camera.focal_px}, "warnings": warnings}
     emit_either(as_json, document | details, lines)
+
+
+def _match_factory_file(path: Path, data: Path | None) -> tuple[str, str] | None:
+    """Return the serial numbers to record with a ZED's file, or None if they cannot be checked.
+
+    Raises:
+        InputError: If the file is named after another camera than the attached one.
+    """
+    from fieldcam.camera.discovery import find_zed_serial
+
+    named = ZED_FILE.match(path.name)
+    if named is None or (serial := find_zed_serial(data)) is None:
+        return None
+    if named[1] != serial.lstrip("0"):
+        raise InputError(
+            f"{path.name} is not for the attached ZED, whose serial number is {serial}.",
+            f"Download its file from https://calib.stereolabs.com/?SN={serial}",
+        )
+    return serial, serial
 
 
 def _check_new(out: Path) -> None:

@@ -46,6 +46,7 @@ from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
 from fieldcam.ui.cli import main
+from fieldcam.vision.calibration.formats.sources import read_serials
 from fieldcam.vision.calibration.rectification import demosaic_pair
 
 pytestmark = pytest.mark.integration
@@ -252,7 +253,7 @@ def test_a_busy_or_forbidden_camera_is_explained(bus: VideoBus, app: FunctionPro
         app.call(App.open)
     bus.unplug(camera)
     bus.plug(Camera(JPEG, is_permitted=False))
-    with pytest.raises(CameraPermissionError):
+    with pytest.raises(CameraPermissionError, match="group video"):
         app.call(App.open)
 
 
@@ -285,7 +286,7 @@ def test_the_same_camera_is_reopened_after_unplugging(bus: VideoBus, app: Functi
 def test_usb_2_fallback_is_reported_before_any_photo_is_taken(
     bus: VideoBus, app: FunctionProcess, tmp_path: Path
 ) -> None:
-    bus.plug(Camera(ZED[1:], "ZED-M", speed_mbps=480))
+    bus.plug(Camera(ZED[-1:], "ZED-M", speed_mbps=480))
     (note,) = app.call(App.open, tmp_path)[1]
     assert "USB 3" in note
     app.call(App.close)
@@ -301,3 +302,29 @@ def test_grab_warns_about_swapped_views(bus: VideoBus, tmp_path: Path) -> None:
     done = run(bus, "camera", "grab", tmp_path, "--json")
     (pair,) = json.loads(done.stdout)["pairs"]
     assert pair["pairing_problem"] == "swapped_eyes" and Path(pair["left"]).exists()
+
+
+def test_grab_allows_for_the_offsets_of_raw_images(bus: VideoBus, tmp_path: Path) -> None:
+    scene = cv2.resize(texture(blur_px=1.5), (1400, 540))
+    bus.plug(Camera(MODULE[2:3])).show(np.hstack([scene[60:, 20:660], scene[:-60, :640]]))
+    (pair,) = json.loads(run(bus, "camera", "grab", tmp_path, "--json").stdout)["pairs"]
+    assert pair["pairing_problem"] is None
+
+
+def test_zed_without_a_usb_3_link_is_recognized(bus: VideoBus, app: FunctionProcess) -> None:
+    bus.add_usb_device("1-9", "2b03:f681", serial="10025962")
+    with pytest.raises(CameraRefusedError, match="no USB 3 link"):
+        app.call(App.open)
+
+
+def test_zed_takes_only_its_own_file_and_uses_1080p(bus: VideoBus, tmp_path: Path) -> None:
+    bus.add_usb_device("1-9", "2b03:f681", serial="10025962")
+    bus.plug(Camera(ZED, "ZED-M", "", 5000, "2b03:f682"))
+    other, own = (tmp_path / f"SN{serial}.conf" for serial in (1267, 10025962))
+    for path in other, own:
+        path.write_text(ZED_FILE.read_text() + ZED_FILE.read_text().replace("2K", "FHD"))
+    command = "--data", tmp_path / "data", "calibrate", "--json"
+    assert run(bus, *command, other).returncode == ExitCode.BAD_INPUT
+    installed = json.loads(run(bus, *command, own).stdout)
+    assert installed["size_px"] == [1920, 1080]
+    assert read_serials(Path(installed["out"]) / "calibration.yml") == ("10025962",) * 2

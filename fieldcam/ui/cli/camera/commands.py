@@ -22,14 +22,16 @@ app.command(features.list_features, name="features")
 def list_attached(*, as_json: Json = False) -> None:
     """List the attached stereo cameras."""
     from fieldcam.camera.usb3vision.devices import list_cameras
-    from fieldcam.camera.uvc.devices import list_devices
+    from fieldcam.camera.uvc.devices import find_missing_link, list_devices
 
     cameras = list_cameras()
     uvc = [device for device in list_devices() if device.is_stereo or device.error is not None]
     entries = [*map(camera_to_dict, cameras), *map(uvc_to_dict, uvc)]
     texts = ["\n".join(lines) for lines in (*map(format_camera, cameras), *map(format_uvc, uvc))]
     emit_either(as_json, {"cameras": entries}, ["\n\n".join(texts) or NO_CAMERA])
-    if not entries:
+    if (missing_link := find_missing_link()) is not None:
+        narrate(str(missing_link))
+    elif not entries:
         narrate("Run `fieldcam camera probe` to see other USB devices that may be cameras.")
 
 

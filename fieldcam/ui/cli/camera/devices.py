@@ -26,6 +26,7 @@ SPEED_LABELS = (
 )
 """The labels by `LinkSpeed` value."""
 SLOW_LINK_HINT = "a pair takes about 0.1 s to arrive; use a USB 3 port and cable"
+SHARED_SERIAL_HINT = "the same for all of this model, so calibrate whenever you exchange two"
 
 
 Serial = Annotated[str | None, Parameter(help="The camera's serial number or GUID.")]
@@ -145,5 +146,7 @@ def format_uvc(device: UvcDevice, all_modes: bool = False) -> Iterator[str]:
             details += [("best", mode.label), ("warning", device.format_warning(mode))]
         except UnsupportedCameraError as error:
             details.append(("error", str(error)))
+        if not device.has_own_serial:
+            details.append(("serial", SHARED_SERIAL_HINT))
     details += [("mode", mode.label) for mode in device.modes if all_modes]
     yield from (f"  {name:<8}{sanitize(text)}" for name, text in details if text)
