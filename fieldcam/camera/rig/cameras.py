@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from threading import Event
 
+from fieldcam.camera.genapi.node_map import Value
 from fieldcam.camera.rig.features import (
     AdjustmentResult,
     FeatureSetting,
@@ -69,6 +70,8 @@ class RigCamera:
         self.note = described.note
         """A warning if the camera's newest description could not be used."""
         self.features = described.features
+        self.applied: dict[str, Value] = {}
+        """What the camera read back after its setup, by label."""
         self._stream = camera.stream()
         self._samples: deque[ClockSample] = deque(maxlen=CLOCK_SAMPLES)
         self._latched_s = float("-inf")
@@ -93,7 +96,9 @@ class RigCamera:
             CameraRefusedError, MissingFeatureError, FeatureAccessError, CaptureTimeoutError
         ):
             self._load_defaults()
-        return adjust(self.features, wanted)
+        adjusted = adjust(self.features, wanted)
+        self.applied = adjusted.values
+        return adjusted
 
     def _load_defaults(self) -> None:
         """Reset the camera to its power-on user set and discard all cached feature values."""

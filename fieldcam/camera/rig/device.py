@@ -1,21 +1,20 @@
-"""A stereo rig of USB3 Vision cameras: captures, previews and the camera log."""
+"""A stereo rig of USB3 Vision cameras: its captures and previews."""
 
 import logging
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
-from logging.handlers import RotatingFileHandler
-from pathlib import Path
 from threading import Event
 from typing import Self
 
 import numpy as np
 
-from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
+from fieldcam.camera.interface import MAX_PHOTO_DELAY_S, StreamStatus
 from fieldcam.camera.rig.cameras import RigCamera
 from fieldcam.camera.rig.features import REFUSALS
 from fieldcam.camera.rig.lighting import LightingSwitch
@@ -58,8 +57,6 @@ MAX_CAMERAS = 2
 MAX_MISSED_PREVIEWS = 2
 """This many previews in a row may time out before the camera counts as lost."""
 log = logging.getLogger(__name__)
-LOGGER_NAME = "fieldcam.camera.rig"
-MAX_LOG_BYTES = 1 << 20
 
 
 def acquire_frames(
@@ -211,6 +208,8 @@ class UsbStereoRig:
         self._lighting = LightingSwitch(self._rig)
         self._flashed_s = float("-inf")
         self._triggers = 0
+        self._delivered = 0
+        self._refused = Counter[str]()
         self._watch: ShutterWatch | None = None
         self._pool = ThreadPoolExecutor(MAX_CAMERAS, thread_name_prefix="camera")
         self._thread_errors: list[Exception] = []
@@ -266,6 +265,21 @@ class UsbStereoRig:
             height, width = frame.image.shape[:2]
             is_ready = self._flash_is_ready(rig)
             return Preview(small, step, is_ready, (width, height), _get_time_s(rig, frame))
+
+    def read_status(self) -> StreamStatus:
+        """Return the counts of exposures, and each camera's settings and condition."""
+        with self._lock:
+            rig = self._wake()
+            details = {
+                "leader": rig.leader.serial,
+                "preview exposure": f"{self._aiming.exposure_us:.0f} us",
+            }
+            for camera in rig.cameras:
+                details[camera.serial] = camera.condition()
+                for label, value in camera.applied.items():
+                    details[f"{camera.serial} {label}"] = str(value)
+            checked = self._delivered + self._refused.total()
+            return StreamStatus(self._delivered, checked, dict(self._refused), details)
 
     def check_connected(self) -> None:
         """Check that the cameras respond, unless they were released while idle."""
@@ -378,7 +392,9 @@ class UsbStereoRig:
         fired_before_s = rig.leader.fired_s
         try:
             yield
+            self._delivered += 1
         except DeviceError as error:
+            self._refused[f"lost ({error.message.rstrip('.')})"] += 1
             after_s = time.monotonic() - rig.leader.fired_s - self._settings.exposure_us / 1e6
             rig.pairing.restart()
             self._log_condition(f"{type(error).__name__}: {error.message}")
@@ -440,32 +456,3 @@ def _make_power_error() -> CameraPowerError:
         " enough power.",
         "Use a separate power supply or another port. If you unplugged the cable, reconnect it.",
     )
-
-
-class _QuietHandler(RotatingFileHandler):
-    """A handler that does not print errors, such as a full disk, over the UI."""
-
-    def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
-        """Ignore the error, since a lost log line is harmless."""
-
-
-@contextmanager
-def camera_log(folder: Path) -> Iterator[None]:
-    """Log temperatures, link errors and failures to a rotating `camera.log` in a folder."""
-    folder.mkdir(parents=True, exist_ok=True)
-    handler = _QuietHandler(
-        folder / "camera.log", maxBytes=MAX_LOG_BYTES, backupCount=1, delay=True
-    )
-    handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
-    logger = logging.getLogger(LOGGER_NAME)
-    level = logger.level
-    logger.propagate = False
-    logger.setLevel(logging.INFO)
-    logger.addHandler(handler)
-    try:
-        yield
-    finally:
-        logger.removeHandler(handler)
-        logger.setLevel(level)
-        logger.propagate = True
-        handler.close()

@@ -7,8 +7,7 @@ import platform
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import asdict, dataclass
-from enum import StrEnum
+from dataclasses import asdict, replace
 from pathlib import Path
 from time import perf_counter, sleep
 from typing import TYPE_CHECKING
@@ -18,13 +17,14 @@ from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Json
 from fieldcam._util.cores import count_walk_threads
-from fieldcam._util.text import format_count, format_table, sanitize
+from fieldcam._util.text import format_count, sanitize
 from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, UsbLibraryError
 from fieldcam.storage.store.folder import check_not_in_cloud, resolve_data_path
 from fieldcam.types import Calibration
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.ui.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
+from fieldcam.ui.cli.checks import MAX_VIEW_S, Check, Health, format_checks, judge_camera
 from fieldcam.ui.cli.console import emit_either
 from fieldcam.ui.cli.options import DataFolder
 from fieldcam.vision.model_registry import Models, find_models, verify_model
@@ -37,26 +37,8 @@ if TYPE_CHECKING:
 MIN_FREE_GB = 3.0
 """A day's walk of 70 clusters takes about 2 GB of raw images."""
 SUPPORTED_MACHINES = (("Linux", "x86_64"), ("Windows", "AMD64"), ("Darwin", "arm64"))
-SLOW_S = 1.5
 GPS_TIMEOUT_S = 8.0
 """The time that a GPS receiver gets to report a position or an error."""
-
-
-class Health(StrEnum):
-    """The outcome of a check."""
-
-    GOOD = "good"
-    WARNING = "warning"
-    BAD = "bad"
-
-
-@dataclass(frozen=True, slots=True)
-class Check:
-    """The result of one check."""
-
-    name: str
-    health: Health
-    text: str
 
 
 def doctor(*, as_json: Json = False, data: DataFolder = None) -> None:
@@ -64,8 +46,7 @@ def doctor(*, as_json: Json = False, data: DataFolder = None) -> None:
     checks = list(run_checks(resolve_data_path(data)))
     healthy = all(check.health is not Health.BAD for check in checks)
     document = {"ok": healthy, "checks": [asdict(check) for check in checks]}
-    lines = format_table([(c.health, c.name, c.text) for c in checks], "<<<")
-    emit_either(as_json, document, lines)
+    emit_either(as_json, document, format_checks(checks))
 
 
 def run_checks(data: Path) -> Iterator[Check]:
@@ -199,7 +180,7 @@ def _run_self_test(models: Models) -> Iterator[Check]:
         yield Check("self-test", Health.BAD, "the tag in the sample pair was not detected")
         return
     text = f"a pair with {format_count(len(result.target), 'fruitlet')} took {took_s:.2f} s"
-    health = Health.GOOD if took_s <= SLOW_S and result.target else Health.WARNING
+    health = Health.GOOD if took_s <= MAX_VIEW_S and result.target else Health.WARNING
     yield Check("self-test", health, f"{text} on {format_count(threads, 'thread')}")
 
 
@@ -248,21 +229,36 @@ def check_accuracy(data: Path) -> Check:
 
 
 def check_cameras(data: Path | None = None) -> Iterator[Check]:
-    """Check each attached camera, or report that there is none."""
+    """Check each attached camera, and try the one that a walk would use."""
+    from fieldcam.workflows.camera_check import check_camera
+
+    attached = list(_check_attached(data))
+    if not attached:
+        text = "none attached; libusb works (see `fieldcam camera probe` for details)"
+        yield Check("camera", Health.WARNING, text)
+        return
+    trial = check_camera(data)
+    for check in attached:
+        if check.health is Health.GOOD and trial.errors:
+            yield replace(check, health=Health.BAD)
+        else:
+            yield check
+    known = {check.text for check in attached}
+    yield from (check for check in judge_camera(trial) if check.text not in known)
+
+
+def _check_attached(data: Path | None) -> Iterator[Check]:
     from fieldcam.camera.usb3vision.devices import list_cameras
-    from fieldcam.camera.uvc.devices import list_devices
+    from fieldcam.camera.uvc.devices import find_missing_link, list_devices
 
     uvc = [device for device in list_devices() if device.is_stereo or device.error is not None]
     yield from (_check_uvc(device, data) for device in uvc)
+    if (missing_link := find_missing_link()) is not None:
+        yield Check("camera", Health.BAD, str(missing_link))
     try:
-        cameras = list_cameras()
+        yield from map(_check_camera, list_cameras())
     except UsbLibraryError as error:
         yield Check("camera", Health.WARNING, str(error))
-        return
-    if not cameras and not uvc:
-        text = "none attached; libusb works (see `fieldcam camera probe` for details)"
-        yield Check("camera", Health.WARNING, text)
-    yield from map(_check_camera, cameras)
 
 
 def check_genicam() -> Iterator[Check]:

@@ -8,7 +8,7 @@ from pathlib import Path
 from fieldcam.camera.discovery import CameraFinder
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.camera.rig.device import camera_log
+from fieldcam.camera.log import camera_log
 from fieldcam.errors import (
     CameraUnpluggedError,
     CorruptDatabaseError,

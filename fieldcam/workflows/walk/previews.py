@@ -12,6 +12,7 @@ from time import monotonic
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.autocapture.machine import Pace
+from fieldcam.camera.interface import PREVIEW_INTERVAL_S
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Guide, PreviewResult, RingSource
@@ -19,7 +20,7 @@ from fieldcam.worker.previews import PreviewAnalyzer
 from fieldcam.workflows.walk.messages import Listener, Previewed, TaskFailed
 from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S
 
-FRAME_S, IDLE_FRAME_S = 0.125, 1.0
+FRAME_S, IDLE_FRAME_S = PREVIEW_INTERVAL_S, 1.0
 """The time between frames: normally, and when the camera is put down."""
 WAITING_SLOWDOWN = 2.5
 """Frames are this much rarer while the operator waits for a list, which needs the cores."""

@@ -19,8 +19,8 @@ from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
 from support.emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
 from fieldcam.camera.genapi.node_map import NodeMap, Registers
+from fieldcam.camera.log import camera_log
 from fieldcam.camera.rig import cameras as rig_cameras
-from fieldcam.camera.rig.device import camera_log
 from fieldcam.camera.rig.monitors import IdleTimer
 from fieldcam.camera.usb3vision import bootstrap
 from fieldcam.camera.usb3vision.bootstrap import ClockSample

@@ -33,6 +33,7 @@ from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
 from fieldcam.errors import ExitCode
 from fieldcam.ui.cli import doctor, main
 from fieldcam.ui.cli.camera.features import format_features
+from fieldcam.workflows import camera_check
 
 HERE = Path(__file__).parents[2]
 Capture = pytest.CaptureFixture[str]
@@ -215,7 +216,8 @@ def run_camera_checks() -> list[tuple[str, str]]:
     return [(check.health, check.text) for check in doctor.check_cameras()]
 
 
-def test_doctor_checks_each_camera(usb_bus: UsbBus) -> None:
+def test_doctor_checks_each_camera(usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(camera_check, "check_camera", lambda data: camera_check.CameraCheck())
     ((health, text),) = run_camera_checks()
     assert health == "warning" and "none attached" in text
     rig = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))

@@ -38,9 +38,16 @@ from fieldcam.camera.usb3vision.probe import libusb_version, read_blocks, survey
 from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
 from fieldcam.errors import CameraRefusedError, ExitCode
 from fieldcam.ui.cli import main
+from fieldcam.workflows import camera_check
 
 pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
+
+
+@pytest.fixture(autouse=True)
+def without_trial(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leave out the seconds of streaming, which test_camera_check.py covers."""
+    monkeypatch.setattr(camera_check, "check_camera", lambda data: camera_check.CameraCheck())
 
 
 def run(capsys: Capture, *phrase: object) -> tuple[int, str, str]:
@@ -271,4 +278,10 @@ def test_fuzz_arbitrary_register_values_and_errors_are_handled(data: st.DataObje
 def test_a_bundle_needs_no_camera(capsys: Capture, usb_bus: UsbBus, tmp_path: Path) -> None:
     assert run(capsys, "--out", tmp_path / "empty.zip")[0] == ExitCode.OK
     with zipfile.ZipFile(io.BytesIO((tmp_path / "empty.zip").read_bytes())) as archive:
-        assert archive.namelist() == ["README.txt", "versions.txt", "probe.json"]
+        assert archive.namelist() == [
+            "README.txt",
+            "versions.txt",
+            "probe.json",
+            "trial.txt",
+            "camera.log",
+        ]

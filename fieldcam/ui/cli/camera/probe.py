@@ -2,38 +2,70 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 
-from fieldcam._util.command_line import Json
+from fieldcam._util.command_line import Json, Switch
+from fieldcam.errors import InputError
 from fieldcam.ui.cli.camera.devices import Serial, choose_cameras
 from fieldcam.ui.cli.camera.report import Findings, findings_to_dict, format_findings
 from fieldcam.ui.cli.console import emit_either, narrate
+from fieldcam.ui.cli.options import DataFolder
 
 
-def probe(*, serial: Serial = None, out: Path | None = None, as_json: Json = False) -> None:
-    """Report all details of attached USB cameras, including unknown models.
+def probe(
+    *,
+    serial: Serial = None,
+    out: Path | None = None,
+    image: Switch = False,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Try the camera, and report all details of attached ones, including unknown models.
 
     Args:
         out: Write a zip bundle for a driver developer; it contains serial numbers.
+        image: Add the test photo and a refused frame to the bundle.
     """
     from fieldcam._util.atomic import check_new_target, write_target
+    from fieldcam.storage.store.folder import find_data_path
 
     if out is not None:
         check_new_target(out, ".zip", "the bundle is a zip archive")
-    findings = _probe_all(serial)
+    elif image:
+        raise InputError("--image needs a bundle.", "Add --out probe.zip.")
+    data = find_data_path(data)
+    findings = _probe_all(serial, data)
     emit_either(as_json, findings_to_dict(findings), format_findings(findings))
     if out is not None:
         from fieldcam.ui.cli.camera.report import build_bundle
 
-        write_target(out, build_bundle(findings))
-        narrate(f"Wrote {out}. Its README.txt explains what to send with it.")
+        write_target(out, build_bundle(findings, _read_own_files(data), image))
+        narrate(f"Wrote {out}. Its README.txt explains where to send it.")
 
 
-def _probe_all(serial: str | None) -> Findings:
+def _read_own_files(data: Path | None) -> dict[str, bytes]:
+    """Return the camera's settings and its log of earlier walks, by their names in the bundle."""
+    from fieldcam.camera import log
+    from fieldcam.camera.rig.settings import settings_paths
+
+    paths = [(path.name, path) for path in settings_paths(data)]
+    if data is not None:
+        paths.append(("walks.log", data / "logs" / log.FILE_NAME))
+    files: dict[str, bytes] = {}
+    for name, path in paths:
+        with suppress(OSError):
+            if path.is_file():
+                files.setdefault(name, path.read_bytes())
+    return files
+
+
+def _probe_all(serial: str | None, data: Path | None) -> Findings:
     """Query the cameras with this serial number, or all for None, and survey the USB bus."""
     from fieldcam.camera.usb3vision.devices import get_cache_folder
     from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera, survey_bus
     from fieldcam.camera.uvc.devices import list_devices
+    from fieldcam.workflows.camera_check import check_camera
 
     uvc = tuple(device for device in list_devices() if serial is None or device.is_named(serial))
     reports: list[CameraReport] = []
@@ -41,4 +73,6 @@ def _probe_all(serial: str | None) -> Findings:
         for camera in choose_cameras(serial):
             narrate(f"Querying the camera on USB port {camera.port}.")
             reports.append(probe_camera(camera, get_cache_folder()))
-    return Findings(survey_bus(), tuple(reports), uvc)
+    survey = survey_bus()
+    narrate("Trying the camera that a walk would use. Any flash fires once.")
+    return Findings(survey, tuple(reports), uvc, check_camera(data))

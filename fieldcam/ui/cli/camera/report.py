@@ -6,24 +6,36 @@ import io
 import json
 import platform
 import zipfile
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
 from fieldcam._util.text import format_count, format_table, sanitize
 from fieldcam._version import __version__
 from fieldcam.ui.cli.camera.devices import camera_to_dict, format_camera, format_uvc, uvc_to_dict
 from fieldcam.ui.cli.camera.features import format_features
+from fieldcam.ui.cli.checks import format_checks, judge_camera
 from fieldcam.ui.cli.console import get_screen_width
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.bootstrap import ManifestEntry
     from fieldcam.camera.usb3vision.probe import CameraReport, UsbDevice, UsbInventory
     from fieldcam.camera.uvc.devices import UvcDevice
+    from fieldcam.workflows.camera_check import CameraCheck
 
 README = """\
+Where to send this bundle
+-------------------------
+Open a "Camera problem" issue in the repository that you got fieldcam from, and attach it.
+
 Contents of this bundle
 -----------------------
+trial.txt           what happened in a few seconds of streaming and one photo, with the
+                    camera's controls; start here
+camera.log          the driver's log of that trial
+walks.log           its log of earlier walks, if there is one
+camera.toml         your settings, if you have any
+images/             only with --image: the photo, and the bytes of a refused frame
 versions.txt        versions of fieldcam, Python, the kernel and libusb
 probe.json          everything below and the modes of UVC cameras, as one JSON document
 usb/PORT.bin        a device's raw descriptors: device, configurations and, if present,
@@ -39,13 +51,13 @@ Privacy
 -------
 The bundle contains the names, serial numbers and IDs of USB devices that may be cameras,
 which can include a phone or a webcam. It also contains each camera's user-defined name and
-the versions of your kernel and libraries. It contains no images, no files of yours, and
-nothing about hubs, keyboards or disks.
+the versions of your kernel and libraries. It contains no files of yours but those above,
+and nothing about hubs, keyboards or disks.
 
 Recording how the camera is triggered
 -------------------------------------
-If the camera is not a USB3 Vision camera, we also need a recording of the USB traffic
-while the vendor's program takes one photo. On Linux:
+Only if the camera is neither a UVC nor a USB3 Vision camera, we also need a recording of
+the USB traffic while the vendor's program takes one photo. On Linux:
 
 1. Install tshark (Debian, Ubuntu: sudo apt install tshark), and run: sudo modprobe usbmon
 2. A recording contains ALL traffic on the bus, including keystrokes of a USB keyboard.
@@ -75,7 +87,8 @@ class Findings:
 
     survey: UsbInventory
     reports: tuple[CameraReport, ...]
-    uvc: tuple[UvcDevice, ...] = ()
+    uvc: tuple[UvcDevice, ...]
+    trial: CameraCheck
 
 
 def get_versions() -> dict[str, str]:
@@ -98,6 +111,8 @@ def findings_to_dict(findings: Findings) -> dict[str, Any]:
         "left_out": findings.survey.skipped,
         "cameras": [_report_to_dict(report) for report in findings.reports],
         "uvc": [uvc_to_dict(device) for device in findings.uvc],
+        "checks": [asdict(check) for check in judge_camera(findings.trial)],
+        "controls": {} if findings.trial.status is None else findings.trial.status.details,
     }
 
 
@@ -113,6 +128,14 @@ def format_findings(findings: Findings) -> Iterator[str]:
         yield from format_report(report)
     for camera in findings.uvc:
         yield from ("", *format_uvc(camera, all_modes=True))
+    yield from ("", *_format_trial(findings.trial))
+
+
+def _format_trial(trial: CameraCheck) -> Iterator[str]:
+    """Format the controls during a trial, and then its checks."""
+    if trial.status is not None:
+        yield from (*format_table(list(trial.status.details.items()), "<<"), "")
+    yield from format_checks(judge_camera(trial))
 
 
 def format_device(device: UsbDevice) -> Iterator[str]:
@@ -215,11 +238,17 @@ def _manifest_to_dict(entry: ManifestEntry) -> dict[str, Any]:
     }
 
 
-def build_bundle(findings: Findings) -> bytes:
-    """Build the zip archive of the findings."""
+def build_bundle(findings: Findings, own_files: Mapping[str, bytes], has_images: bool) -> bytes:
+    """Build the zip archive of the findings and of some other files, given by their names."""
+    trial = findings.trial
+    files = {**dict(_iter_bundle_files(findings)), **own_files}
+    if has_images:
+        files |= {f"images/{name}": content for name, content in trial.images.items()}
+        if trial.status is not None and trial.status.refused_frame:
+            files["images/refused.bin"] = trial.status.refused_frame
     target = io.BytesIO()
     with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, content in _iter_bundle_files(findings):
+        for name, content in files.items():
             archive.writestr(name, content)
     return target.getvalue()
 
@@ -232,6 +261,8 @@ def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
         _join_lines(f"{name} {version}" for name, version in get_versions().items()),
     )
     yield "probe.json", json.dumps(findings_to_dict(findings), indent=2, allow_nan=False)
+    yield "trial.txt", _join_lines(_format_trial(findings.trial))
+    yield "camera.log", findings.trial.log
     for device in findings.survey.candidates:
         yield f"usb/{device.port}.bin", device.descriptors + device.object_store
         yield f"usb/{device.port}.txt", _join_lines(format_device(device))
