@@ -13,19 +13,17 @@ from cyclopts import Parameter
 
 from fieldcam._util.command_line import Json, PositiveCount, Switch, parse_with
 from fieldcam._util.text import format_table
-from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, InputError
+from fieldcam.errors import InputError
 from fieldcam.types.plausibility import BOARD_SQUARE_MM
-from fieldcam.ui.cli.console import emit_either, narrate, show_progress
+from fieldcam.ui.cli.console import emit_either, is_terminal, narrate, show_progress
 from fieldcam.ui.cli.options import DataFolder, PaperSize, parse_plausible
 from fieldcam.ui.cli.print_tags import PRINT_HINT
 
 if TYPE_CHECKING:
-    from fieldcam.camera.interface import StereoCamera
     from fieldcam.storage.formats.capture_folders import PairFolder
     from fieldcam.vision.calibration.boards import Board
     from fieldcam.vision.calibration.procedure import BoardPair, CalibrationResult
 
-CAPTURE_TIMEOUT_S = 5.0
 OWN_SQUARES, OWN_SQUARE_MM = (9, 6), 20.0
 """The board that `--print-board` makes by default."""
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
@@ -40,6 +38,7 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
     configured by the data folder's camera.toml, and its DeviceError is passed on.
     """
     from fieldcam.camera.discovery import open_camera
+    from fieldcam.workflows.board_capture import BoardCapture
 
     _check_empty(folder)
     with open_camera(data) as camera:
@@ -49,7 +48,18 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
             f"Saving images to {folder}. Press Ctrl+C to stop. You can then run `fieldcam"
             f" calibrate {folder}` to use them."
         )
-        _capture_until_done(camera, folder, board, enough)
+        capture = BoardCapture(camera, folder, board, enough)
+        if is_terminal():
+            from fieldcam.ui.tui.board_app import BoardApp
+            from fieldcam.ui.tui.runner import load_appearance
+
+            BoardApp(capture, load_appearance()).run_with_camera()
+            if not capture.is_done:
+                raise KeyboardInterrupt
+        while not capture.is_done:
+            if (before := capture.take_pair()) and (pair := capture.take_pair()):
+                capture.examine(pair, before)
+            narrate(capture.message)
 
 
 def _check_empty(folder: Path) -> None:
@@ -71,52 +81,6 @@ def _create_folder(folder: Path) -> None:
         make_folder(folder)
     except OSError as error:
         raise to_storage_error(folder, error) from error
-
-
-def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
-    """Capture and save calibration board images until the coverage guide has enough."""
-    from fieldcam.vision.calibration.coverage import BoardGuide
-    from fieldcam.vision.calibration.procedure import BoardSizeCheck, FailedDetection, detect_board
-
-    size_check = BoardSizeCheck(board)
-    guide: BoardGuide | None = None
-    while guide is None or not guide.done:
-        try:
-            pair = _capture_pair(camera, f"{1 if guide is None else guide.kept + 1:03d}")
-        except (CaptureTimeoutError, IncompleteFrameError) as error:
-            narrate(error.message)
-            continue
-        guide = guide or BoardGuide(pair.size_px, enough)
-        size_check.add(pair.left)
-        found = detect_board(board, pair)
-        if isinstance(found, FailedDetection):
-            narrate(f"{found.reason[:1].upper()}{found.reason[1:]}. {guide.instruction}")
-            continue
-        advice = guide.consider(found)
-        if advice.keep:
-            _save_pair(folder, pair, camera.serials)
-        narrate(advice.text)
-
-
-def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
-    from fieldcam.storage.formats.images import decode_capture
-    from fieldcam.vision.calibration.procedure import BoardPair
-    from fieldcam.vision.calibration.rectification import demosaic_pair
-
-    pair = demosaic_pair(decode_capture(camera.capture(CAPTURE_TIMEOUT_S)))
-    return BoardPair(name, pair.left, pair.right)
-
-
-def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
-    """Write a pair as two PNG files, plus the camera serial numbers if not yet saved."""
-    from fieldcam._util.atomic import write_durably
-    from fieldcam.storage.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
-    from fieldcam.storage.formats.images import encode_png
-
-    if not (rig_file := folder / SERIALS_FILE_NAME).exists():
-        write_durably(rig_file, encode_rig_serials(serials))
-    for side, image in (("left", pair.left), ("right", pair.right)):
-        write_durably(folder / f"{pair.name}_{side}.png", encode_png(image))
 
 
 def parse_squares(text: str) -> tuple[int, int]:

@@ -18,7 +18,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.types import Calibration, WorkingRange
+from fieldcam.types import Calibration, ImageU8, WorkingRange
 from fieldcam.vision.calibration.boards import BoardView, Pixels
 from fieldcam.vision.calibration.formats.document import Array
 from fieldcam.vision.calibration.rig import make_camera_matrix
@@ -41,6 +41,8 @@ Counts = npt.NDArray[np.intp]
 ENOUGH_VIEWS = 20
 MIN_MOVE_FRACTION = 0.04
 """The corner movement that makes a view new, as a fraction of the image width."""
+MAX_STILL_FRACTION = 0.002
+"""A board is still if it moves less between two photos. A rolling shutter would distort it."""
 
 
 class Tilt(StrEnum):
@@ -139,6 +141,13 @@ class Cell(NamedTuple):
     """Either `left` or `right`."""
     row: int
     column: int
+
+    @property
+    def corners(self) -> Array:
+        """The (4, 2) x and y of its corners, as fractions of the image size."""
+        x0, x1 = COLUMN_EDGES[self.column : self.column + 2]
+        y0, y1 = ROW_EDGES[self.row : self.row + 2]
+        return np.array([(x0, y0), (x1, y0), (x1, y1), (x0, y1)])
 
     @property
     def description(self) -> str:
@@ -318,6 +327,18 @@ class BoardGuide:
     def _is_duplicate(self, seen: PosedView) -> bool:
         far_px = MIN_MOVE_FRACTION * self._size_px[0]
         return any(_moved_px(seen, other) < far_px for other in self._seen)
+
+
+def is_still(before: ImageU8, now: ImageU8, corners_px: Pixels) -> bool:
+    """Return whether a board has changed less between two images than a small shift would do.
+
+    Both are (H, W) or (H, W, 3), and `corners_px` are the board's (N, 2) corners in `now`.
+    """
+    x, y, width, height = cv2.boundingRect(corners_px.astype(np.float32))
+    crops = (image[y : y + height, x : x + width] for image in (before, now))
+    old, new = (crop / (crop.mean() + 1) for crop in crops)  # The exposure may have changed.
+    shift_px = math.ceil(MAX_STILL_FRACTION * now.shape[1])
+    return bool(np.abs(new - old).mean() < np.abs(new[:, shift_px:] - new[:, :-shift_px]).mean())
 
 
 def _moved_px(seen: PosedView, other: PosedView) -> float:

@@ -1,6 +1,7 @@
 """The UVC driver against cameras that are emulated under umockdev."""
 
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -12,6 +13,7 @@ from time import monotonic, sleep
 import cv2
 import numpy as np
 import pytest
+from support.calibration_boards import photograph, printed_checkerboard, random_poses, random_rig
 from support.emulated_camera.plugged_bus import find_unsupported_reason
 from support.emulated_uvc import (
     AUTOMATIC,
@@ -27,6 +29,7 @@ from support.emulated_uvc import (
     VideoBus,
 )
 from support.prerequisites import skip_unless_required
+from support.terminals import Terminal
 from support.uvc_app import App
 from support.walks.stored import save
 
@@ -45,6 +48,7 @@ from fieldcam.storage.formats.images import decode_capture, decode_stored
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
+from fieldcam.types.images import as_rgb
 from fieldcam.ui.cli import main
 from fieldcam.vision.calibration.formats.sources import read_serials
 from fieldcam.vision.calibration.rectification import demosaic_pair
@@ -328,3 +332,23 @@ def test_zed_takes_only_its_own_file_and_uses_1080p(bus: VideoBus, tmp_path: Pat
     installed = json.loads(run(bus, *command, own).stdout)
     assert installed["size_px"] == [1920, 1080]
     assert read_serials(Path(installed["out"]) / "calibration.yml") == ("10025962",) * 2
+
+
+def test_calibration_screen_keeps_no_pair_before_the_focus_is_locked(
+    bus: VideoBus, tmp_path: Path
+) -> None:
+    rng, board = np.random.default_rng(0), printed_checkerboard(9, 6, 20)
+    rig = random_rig(rng).shrunk(2)
+    (pose,) = random_poses(rng, rig, board, 1)
+    bus.plug(Camera(MODULE[2:3])).show(as_rgb(np.hstack(photograph(rig, board, pose, rng))))
+    taken = tmp_path / "taken"
+    command = sys.executable, "-m", "fieldcam", "calibrate", str(taken), "--camera"
+    with Terminal(lambda: os.execve(command[0], command, bus.environment)) as terminal:
+        terminal.wait_for("Right: sharpness")
+        assert not list(taken.iterdir())
+        terminal.press(" ")
+        terminal.wait_for("1 KEPT")
+        terminal.wait_for("Yellow needs the board")
+        terminal.press("q")
+        assert terminal.ended() == 130 and not terminal.left_on()
+    assert len(list(taken.glob("*.png"))) == 2

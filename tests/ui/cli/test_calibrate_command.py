@@ -25,7 +25,8 @@ from fieldcam.storage.formats.capture_folders import read_pair_folder
 from fieldcam.storage.formats.images import read_image
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 from fieldcam.ui.cli import main
-from fieldcam.ui.cli.doctor import Health, check_calibration
+from fieldcam.ui.cli.checks import Health
+from fieldcam.ui.cli.doctor import check_calibration
 from fieldcam.vision.calibration.formats.readers import load_stereo_rig
 from fieldcam.vision.calibration.formats.sources import WHOLE, open_documents
 from fieldcam.vision.calibration.history import find_current_calibration
@@ -334,7 +335,7 @@ class BoardCamera:
 
     def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         self._taken += 1
-        if self._taken == 3:
+        if self._taken == 5:
             raise CaptureTimeoutError("The camera gave no pair within 5 s.")
         pair = next(self._pairs, None)
         if pair is None:
@@ -361,13 +362,27 @@ class BoardCamera:
         self.close()
 
 
+def hold_still(pairs: list[Pair]) -> list[Pair]:
+    return [pair for pair in pairs for _ in range(2)]
+
+
+def test_moving_board_is_never_kept(
+    tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    left, right = (np.roll(image, 4, axis=0) for image in pairs[0])
+    shown = [pairs[0], (left, right), *pairs[1:3]]
+    monkeypatch.setattr(discovery, "open_camera", lambda data: BoardCamera(shown))
+    assert main(["calibrate", str(tmp_path / "taken"), "--camera", *OPTIONS]) == ExitCode.DEVICE
+    assert not list((tmp_path / "taken").iterdir())
+
+
 def test_camera_captures_until_disconnected(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
     """The guide asks for more views, but the ones already taken are kept and usable."""
     gray = np.full_like(pairs[0][0], 90)
     shown = [pairs[0], pairs[0], (gray, gray), (pairs[1][0], gray), *pairs[1:]]
-    camera = BoardCamera(shown)
+    camera = BoardCamera(hold_still(shown))
     monkeypatch.setattr(discovery, "open_camera", lambda data: camera)
     taken, out = tmp_path / "taken", tmp_path / "out"
     argv = ["calibrate", str(taken), "--out", str(out), *OPTIONS]
@@ -394,7 +409,9 @@ def test_enough_views_are_solved_immediately(
 ) -> None:
     from fieldcam.vision.calibration import coverage
 
-    monkeypatch.setattr(discovery, "open_camera", lambda data: BoardCamera(pairs, mosaic=True))
+    monkeypatch.setattr(
+        discovery, "open_camera", lambda data: BoardCamera(hold_still(pairs), mosaic=True)
+    )
     monkeypatch.setattr(coverage.BoardGuide, "done", property(lambda self: self.kept >= VIEWS))
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main([*argv, *OPTIONS]) == ExitCode.OK
