@@ -63,7 +63,7 @@ def test_log_of_0_9_0_keeps_its_corrections_without_applying_them() -> None:
     scan = season.get_scan(12, date(2026, 5, 21))
     (capture,) = scan.captures
     assert capture.is_kept
-    assert (scan.corrected_views, scan.stored_list) == ({capture.id}, None)
+    assert scan.corrected_views == {capture.id} and scan.stored_list is None
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:

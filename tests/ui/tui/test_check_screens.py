@@ -154,20 +154,19 @@ def test_neither_a_remote_nor_enter_confirms(incomplete: Revisited) -> None:
 def test_check_screen_leads_from_a_doubted_list_to_the_earlier_one(cluster: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(cluster))
-        await driven.press("g", "c", "y")
-        await run_requests(driven, cluster)
+        await driven.press("g", "c")
         check_golden("check-link-120x36", driven.text)
-        await driven.press("f6")
+        await driven.press("e")
         await run_requests(driven, cluster)
         screen = driven.app.screen
         assert isinstance(screen, CheckScreen)
         presenter = CheckPresenter(screen)
-        for label in "Next list", "These 6":
+        for label in "These 4", "Next list", "None of these is its fruit":
             (button,) = presenter.build_update().content.main_buttons
             assert button.label == label
             driven.app.call_later(presenter.handle_tap, Tap(button.token))
             await driven.settle()
-        await run_requests(driven, cluster)
+            await run_requests(driven, cluster)
         assert "May 21" in driven.read("TopBar") and not screen.unchecked
 
     cluster.photograph(cluster.visit, zigzag(), TURNED)

@@ -105,8 +105,7 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     assert by_number(asked) == [do(remove, 2), do(remove, 1), do(remove, 5)]
 
 
-@pytest.mark.parametrize("key", ["y", "h"])
-def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str) -> None:
+def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     now_s = [100.0]
     monkeypatch.setattr("fieldcam.ui.tui.screens.check_screen.monotonic", lambda: now_s[0])
 
@@ -114,7 +113,7 @@ def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
         for pause_s, count in ((0.0, 1), (0.1, 1), (2.0, 2)):
             now_s[0] += pause_s
-            await driven.press(key)
+            await driven.press("y")
             assert len(driven.walk.asked) == count
 
     drive(SMALL, script)

@@ -98,6 +98,8 @@ def test_tapped_fruit_is_listed_without_a_size(phone_season: PhoneSeason, tmp_pa
         assert check.labels == ["Remove"]
         check.press(Control.BACK)
         check.tap((40.0, 40.0))
+        assert check.listed == before
+        check.press(Control.CONFIRM)
         *others, added = check.listed.fruitlets
         assert (added.presence, len(added.refs)) == (Presence.SEEN, 1)
         assert [row.sighting for row in others] == [row.sighting for row in before.fruitlets]

@@ -91,7 +91,8 @@ def test_fruitlet_annotations_carry_over(store: Store) -> None:
     # Each capture had a confirmed number 4, which the new results lack.
     assert len(activation.unmatched) == 4
     rows = [(e.number, e.diameter_mm, e.marks) for e in visit.now.load_list(11).fruitlets]
-    assert rows == [(1, 8.7, ()), (3, 7.2, ("king",)), (5, 6.0, ())]
+    assert rows == [(1, 8.7, ()), (3, 7.2, ("king",)), (4, None, ()), (5, 6.0, ())]
+    assert visit.now.load_list(11).needs_check  # No analysis takes a stored list's member away.
 
 
 def test_failed_capture_blocks_no_others_and_is_retried(store: Store) -> None:
