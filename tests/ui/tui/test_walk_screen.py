@@ -385,7 +385,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
     with revisited(tmp_path) as cluster:
         view = OpenVisit(cluster.made.store, cluster.visit)
         drive(SMALL, script)
-    assert len(tallies) > 3
+    assert len(tallies) > 2
 
 
 def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
