@@ -2,8 +2,11 @@
 
 import json
 import os
+import re
+import shlex
 import subprocess
 import sys
+from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
 
@@ -20,16 +23,20 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SimulatedCapture
 from export.simulator.scoring import match_to_truth
 from export.simulator.truth import TrueFruitlet
-from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Calibration, ImageU8
 from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.types.images import as_rgb
+from fieldcam.vision.calibration.boards import BoardView
+from fieldcam.vision.calibration.coverage import BoardGuide
 
 pytestmark = pytest.mark.integration
 
 SEEDS, DAYS = (4, 5), 4
 SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
+MAX_ROUNDS = 6
+"""A pose is shown again, because the camera may have seen it move."""
+GUIDE = Path(__file__).parents[3] / "docs/how-to/choose-a-camera.md"
 FIELDCAM = (sys.executable, "-m", "fieldcam")
 
 
@@ -37,13 +44,52 @@ def join_swapped(left: ImageU8, right: ImageU8) -> ImageU8:
     return as_rgb(np.hstack([right, left]))
 
 
-def write_boards(folder: Path, camera: Calibration) -> None:
+def hold_board(camera: Calibration) -> Iterator[tuple[ImageU8, ImageU8]]:
+    """Yield photos of the poses that a person would choose who follows the instructions."""
     lens = Lens(camera.focal_px, camera.focal_px, camera.cx_px, camera.cy_px, (0.0,) * 5)
     rig = Rig(lens, lens, np.eye(3), np.array([-camera.baseline_mm, 0, 0]), camera.size_px)
     rng, board = np.random.default_rng(1), printed_checkerboard(9, 6, 20)
-    folder.mkdir()
-    for n, pose in enumerate(random_poses(rng, rig, board, 10)):
-        write_png(folder / f"{n}.png", join_swapped(*photograph(rig, board, pose, rng)))
+    corners_mm = 20 * np.array([(x, y, 0) for y in range(1, 6) for x in range(1, 9)], np.float32)
+    guide = BoardGuide(camera.size_px)
+    for pose in random_poses(rng, rig, board, 5000):
+        left_px, right_px = (
+            lens.project(corners_mm @ own.rotation.T + own.place_mm).astype(np.float32)
+            for own in (pose, rig.right_pose(pose))
+        )
+        if guide.consider(BoardView("", corners_mm, right_px, left_px)).keep:
+            yield photograph(rig, board, pose, rng)
+        if guide.done:
+            return
+
+
+def answer_calibration(
+    process: subprocess.Popen[str], camera: Camera, frames: list[ImageU8]
+) -> None:
+    """Show the next pose whenever the command has judged one, until it has enough."""
+    assert process.stderr
+    for frame, line in zip(frames * MAX_ROUNDS, process.stderr, strict=False):
+        if "enough views" in line:
+            return
+        camera.show(frame)
+    raise AssertionError("The poses of the board do not complete the calibration.")
+
+
+def answer_accuracy_check(
+    process: subprocess.Popen[str], camera: Camera, truth: Calibration
+) -> None:
+    assert process.stdin and process.stderr
+    for n, range_mm in enumerate((380, 450, 520)):
+        balls = render_balls(truth, 25, range_mm, seed=n)
+        camera.show(join_swapped(balls.left, balls.right))
+        os.write(process.stdin.fileno(), b"\n")
+        assert any(line.startswith("Photo") for line in process.stderr)
+
+
+def list_guide_commands() -> list[str]:
+    """Return the arguments of each command under "First use", for a shell."""
+    section = GUIDE.read_text().partition("## First use")[2].partition("\n## ")[0]
+    commands = re.findall(r"^ +fieldcam (.*)", section, re.MULTILINE)
+    return [command.replace("CALIBRATION", "data/calibrations/0001-*") for command in commands]
 
 
 def pair_with_truth(
@@ -61,6 +107,7 @@ def pair_with_truth(
     return pairs
 
 
+@pytest.mark.timeout(900)
 def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
     if reason := find_unsupported_reason():
         skip_unless_required(reason)
@@ -70,7 +117,9 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
     }
     truth, data = captures[SEEDS[0], 0].calibration, tmp_path / "data"
     camera = Camera((Format(b"MJPG", 2 * truth.width_px, truth.height_px, 30),))
-    write_boards(tmp_path / "board", truth)
+    boards = [join_swapped(*photo) for photo in hold_board(truth)]
+    for frame in boards:  # This makes each change of the pose immediate.
+        camera.encode(frame, camera.formats[0])
     with VideoBus() as bus:
         tests = str(Path(__file__).parents[2])
         environment = {**bus.environment, "FIELDCAM_DATA": str(data), "PYTHONPATH": tests}
@@ -79,27 +128,36 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
             return subprocess.check_output([*map(str, argv)], env=environment, text=True)
 
         bus.plug(camera)
-        assert camera.name in run(*FIELDCAM, "camera", "list")
-        run(*FIELDCAM, "calibrate", tmp_path / "board", "--side-by-side")
-
-        command = [*FIELDCAM, "check-accuracy", "--diameter-mm", "25", "--json"]
-        pipe = subprocess.PIPE
-        with subprocess.Popen(
-            command, env=environment, stdin=pipe, stdout=pipe, stderr=pipe, text=True
-        ) as check:
-            assert check.stdin and check.stderr
-            for n, range_mm in enumerate((380, 450, 520)):
-                balls = render_balls(truth, 25, range_mm, seed=n)
-                camera.show(join_swapped(balls.left, balls.right))
-                os.write(check.stdin.fileno(), b"\n")
-                assert any(line.startswith("Photo") for line in check.stderr)
-            assert json.loads(check.communicate("q\n")[0])["outcome"] == "pass"
+        cluster = captures[SEEDS[0], 0]
+        for command in list_guide_commands():
+            camera.show(join_swapped(cluster.raw.left, cluster.raw.right))
+            pipe = subprocess.PIPE
+            with subprocess.Popen(
+                f"exec {shlex.join(FIELDCAM)} {command} --json", shell=True, cwd=tmp_path,
+                env=environment, stdin=pipe, stdout=pipe, stderr=pipe, text=True,
+            ) as process:  # fmt: skip
+                try:
+                    if "--camera" in command:
+                        answer_calibration(process, camera, boards)
+                    elif "check-accuracy" in command:
+                        answer_accuracy_check(process, camera, truth)
+                    output, messages = process.communicate()
+                finally:
+                    process.kill()
+            assert process.returncode == 0, messages
+        sizes_mm = [
+            fruit["diameter_mm"] or 0
+            for fruit in json.loads(output)["fruitlets"]
+            if fruit["in_target"]
+        ]
+        largest_mm = max(fruit.diameter_mm for fruit in cluster.truth.target)
+        assert max(sizes_mm) == pytest.approx(largest_mm, abs=SIZE_MM)
 
         for (seed, day), capture in captures.items():
             camera.show(join_swapped(capture.raw.left, capture.raw.right))
             run(sys.executable, "-m", "support.uvc_walk", data, seed, DAYS - day)
         checks = json.loads(run(*FIELDCAM, "doctor", "--json"))["checks"]
-        health = {each["name"]: each["health"] for each in checks}
+        health = {check["name"]: check["health"] for check in checks}
         assert [health[name] for name in ("calibration", "accuracy", "camera")] == ["good"] * 3
         run(*FIELDCAM, "verify")
 
