@@ -37,7 +37,8 @@ from fieldcam.camera.gps import (
 )
 from fieldcam.errors import GpsError
 from fieldcam.types import GeoPoint, Position
-from fieldcam.ui.cli.doctor import Health, check_gps
+from fieldcam.ui.cli.checks import Health
+from fieldcam.ui.cli.doctor import check_gps
 
 FAR = GeoPoint(42.29, -72.36)
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.0, str(n)) for n, at in enumerate(TRACK)]

@@ -46,6 +46,7 @@ def test_bundle_shows_why_a_modules_frames_are_refused(tmp_path: Path) -> None:
 
 @pytest.mark.integration
 def test_rig_is_good_only_with_the_right_polarity(usb_bus: UsbBus, tmp_path: Path) -> None:
+    usb_bus.clock = UsbBus().clock  # The driver compares timestamps with the real time.
     make_emulated_rig(usb_bus, Shape.TWO_DEVICES, SCENE, replace(SMALL, model=BASLER_ACE)).plug()
     checks = [check for check in doctor.check_cameras(tmp_path) if check.name == "camera"]
     assert Health.GOOD not in {check.health for check in checks}

@@ -10,6 +10,7 @@ from fieldcam._util.subprocesses import Subprocess
 from fieldcam.camera.genapi import library
 from fieldcam.errors import GenicamLibraryError
 from fieldcam.ui.cli import doctor
+from fieldcam.ui.cli.checks import Health
 
 pytest.importorskip("genicam")
 
@@ -48,7 +49,7 @@ def test_error_and_doctor_give_the_loaders_reason() -> None:
     with pytest.raises(GenicamLibraryError, match=r"libfoo\.so\.1"):
         node_map(register("R", 0))
     (check,) = doctor.check_genicam()
-    assert check.health is doctor.Health.WARNING
+    assert check.health is Health.WARNING
     assert "libfoo.so.1" in check.text
 
 

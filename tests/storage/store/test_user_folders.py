@@ -11,7 +11,8 @@ from fieldcam.camera.usb3vision.devices import get_cache_folder
 from fieldcam.errors import ExitCode, InputError, StorageError
 from fieldcam.storage.store.folder import find_data_path, open_data_folder, resolve_data_path
 from fieldcam.types import DataKind
-from fieldcam.ui.cli.doctor import Health, check_data_folder
+from fieldcam.ui.cli.checks import Health
+from fieldcam.ui.cli.doctor import check_data_folder
 from fieldcam.ui.cli.main import main
 from fieldcam.ui.tui.dialogs import answers
 

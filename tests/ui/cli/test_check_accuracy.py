@@ -12,7 +12,8 @@ from support.cli import Capture, assert_one_line_error, run
 from fieldcam.errors import ExitCode
 from fieldcam.storage.formats.images import read_image, write_png
 from fieldcam.types import Calibration
-from fieldcam.ui.cli.doctor import Health, check_accuracy
+from fieldcam.ui.cli.checks import Health
+from fieldcam.ui.cli.doctor import check_accuracy
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 pytestmark = pytest.mark.integration

@@ -30,6 +30,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.ui.cli import doctor
+from fieldcam.ui.cli.checks import Health
 from fieldcam.vision.model_registry import BUNDLED_NETWORKS_NOTICE, find_models
 from fieldcam.vision.self_test import SAMPLE_TAG_ID
 
@@ -194,11 +195,11 @@ def test_doctor_reports_each_check(capsys: Capture, data: Path, pipeline: FakePi
 
 
 def test_doctor_warns_about_stopped_clock(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert doctor.check_clock().health is doctor.Health.GOOD
+    assert doctor.check_clock().health is Health.GOOD
     flat = Moment(datetime(2000, 1, 1, 9, tzinfo=UTC), "boot", 1)
     monkeypatch.setattr("fieldcam.storage.store.store.now", lambda: flat)
     found = doctor.check_clock()
-    assert found.health is doctor.Health.WARNING and "before this version" in found.text
+    assert found.health is Health.WARNING and "before this version" in found.text
 
 
 def test_doctor_test_pair_has_tag_in_both_images() -> None:
@@ -227,4 +228,4 @@ def test_network_notice_says_that_real_fruitlets_are_untested() -> None:
 
 def test_doctor_refuses_a_folder_of_an_old_version(tmp_path: Path) -> None:
     (tmp_path / "fieldcam-data.json").write_text('{"kind": "field"}')
-    assert doctor.check_data_folder(tmp_path).health is doctor.Health.BAD
+    assert doctor.check_data_folder(tmp_path).health is Health.BAD

@@ -16,7 +16,8 @@ from fieldcam._util.limits import CALIBRATION
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.types.state import CameraState
-from fieldcam.ui.cli.doctor import Health, check_calibration
+from fieldcam.ui.cli.checks import Health
+from fieldcam.ui.cli.doctor import check_calibration
 from fieldcam.vision.calibration.history import get_next_calibration_path
 from fieldcam.workflows.walk.messages import CameraReady, Previewed, Saved
 
