@@ -172,17 +172,20 @@ class BoardCoverage:
     """Views are needed in both its nearest and its farthest third."""
     is_calibrated: bool
     """Whether the distances are true, instead of those that a typical lens would give."""
+    is_swapped: bool
+    """Whether the camera delivers the right lens's image first."""
 
     @property
     def missing_cells(self) -> tuple[Cell, ...]:
         """The uncovered cells within the two cameras' common field of view."""
+        last = len(COLUMN_NAMES) - 1
+        unshared_columns = (last, 0) if self.is_swapped else (0, last)
+        sides = zip(("left", "right"), (self.left, self.right), unshared_columns, strict=True)
         return tuple(
-            Cell(side, int(row), int(column) + first)
-            for side, counts, first in (
-                ("left", self.left[:, 1:], 1),
-                ("right", self.right[:, :-1], 0),
-            )
+            Cell(side, int(row), int(column))
+            for side, counts, unshared in sides
             for row, column in np.argwhere(counts < MIN_CORNERS)
+            if column != unshared
         )
 
     @property
@@ -245,6 +248,9 @@ def compute_coverage(
     """
     typical = Calibration(*size_px, TYPICAL_FOCAL_RATIO * size_px[0], 0, 0, TYPICAL_BASELINE_MM)
     ranges_mm = [view.pose.range_mm for view in seen]
+    disparities_px = [
+        float(view.left_px[:, 0].mean() - view.right_px[:, 0].mean()) for view in seen
+    ]
     return BoardCoverage(
         left=_count_corners((view.left_px for view in seen), size_px),
         right=_count_corners((view.right_px for view in seen), size_px),
@@ -253,6 +259,7 @@ def compute_coverage(
         farthest_mm=max(ranges_mm, default=0.0),
         working_range=(camera or typical).working_range,
         is_calibrated=camera is not None,
+        is_swapped=sum(disparities_px) < 0,
     )
 
 

@@ -124,3 +124,17 @@ def test_following_the_guide_completes_coverage() -> None:
         guide.consider(view)
     assert guide.done, guide.instruction
     assert guide.instruction == "There are enough views."
+
+
+def test_swapped_images_need_only_the_parts_that_both_lenses_see() -> None:
+    corners_mm = np.array(
+        [(x, y, 0) for y in range(0, 100, 20) for x in range(0, 160, 20)], np.float32
+    )
+    left_px, right_px = (
+        LENS.project(corners_mm + np.array([x_mm, -40, 500])).astype(np.float32)
+        for x_mm in (-40, -100)
+    )
+    guide = BoardGuide(SIZE)
+    assert guide.consider(BoardView("1", corners_mm, right_px, left_px)).keep
+    columns = {(cell.side, cell.column) for cell in guide.coverage.missing_cells}
+    assert ("left", 0) in columns and columns.isdisjoint({("left", 3), ("right", 0)})
