@@ -27,6 +27,11 @@ MAX_DIFFERENCE_FRACTION = 1 / 3
 def plan_entry(visit: OpenVisit, event: events.RowEvent, day: date) -> list[events.RowEvent]:
     """Return the events that store an entry for the row that has its number on a day's list."""
     entry = _tie_to_row(visit, event, day)
+    season = visit.now.season
+    listed = season.load_list(event.tag_id, day)
+    if listed.is_link_in_doubt and (row := listed.find(event.number)) and row.before:
+        # The number means the earlier fruitlet, and not what today's photos matched by chance.
+        entry = replace(entry, pixels=season.locate_refs(row.earlier_refs))
     return [entry, *_plan_renumbering(visit, event.tag_id, day, {}, entry)]
 
 
