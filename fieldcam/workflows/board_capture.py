@@ -35,7 +35,7 @@ class BoardCapture:
         self._guide: BoardGuide | None = None
         """None until the size of the images is known."""
         self._failures = 0
-        self.message = ""
+        self.message = "Hold the board still, where both cameras see all of it."
         """What last happened, and what to do next."""
 
     @property
@@ -88,9 +88,9 @@ class BoardCapture:
             self.message = f"The board is moving. {guide.instruction}"
             return
         advice = guide.consider(view)
+        self.message = advice.text
         if advice.keep:
             self._save(pair)
-        self.message = advice.text
 
     def _save(self, pair: BoardPair) -> None:
         if not (rig_file := self._folder / SERIALS_FILE_NAME).exists():

@@ -45,8 +45,8 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
         # Created only now, so that a missing camera leaves no empty folder.
         _create_folder(folder)
         narrate(
-            f"Saving images to {folder}. Press Ctrl+C to stop. You can then run `fieldcam"
-            f" calibrate {folder}` to use them."
+            f"Saving images to {folder}. Press Ctrl+C to stop. To use them then, run this"
+            " command again without --camera."
         )
         capture = BoardCapture(camera, folder, board, enough)
         if is_terminal():
@@ -60,6 +60,7 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
             if (before := capture.take_pair()) and (pair := capture.take_pair()):
                 capture.examine(pair, before)
             narrate(capture.message)
+    narrate(f"Calibrating from {capture.kept} pairs. This can take a minute.")
 
 
 def _check_empty(folder: Path) -> None:
@@ -136,7 +137,8 @@ def calibrate_camera(
         return
     if path is None:
         raise InputError(
-            "No folder of image pairs was specified.", "See `fieldcam calibrate --help`."
+            "No folder of image pairs was specified.",
+            "To take them now, run `fieldcam calibrate photos --camera`.",
         )
     if not (path.exists() or camera):
         raise InputError(

@@ -20,7 +20,7 @@ MIN_PREVIEWS_PER_S = 5.0
 MAX_VIEW_S = 1.5
 """With slower views, a loop's list takes longer than the walk to the next cluster."""
 MAX_REFUSED_FRACTION = 0.5
-DARK_LEVEL, BRIGHT_LEVEL, MAX_SIDE_RATIO = 20.0, 220.0, 2.0
+DARK_LEVEL, BRIGHT_LEVEL, MAX_SIDE_RATIO = 30.0, 220.0, 2.0
 """The limits on each image's mean gray level, and on the ratio of the two."""
 
 
@@ -73,10 +73,10 @@ def _judge_stream(status: StreamStatus, frames_per_s: float | None) -> Check:
 def _judge_photo(photo: GrabbedPair) -> Check:
     text = f"brightness {photo.left.mean:.0f} left and {photo.right.mean:.0f} right, of 255"
     darker, brighter = sorted((photo.left.mean, photo.right.mean))
-    if brighter < DARK_LEVEL:
-        problem = "Both are dark. Remove the lens caps, and aim at something 40 cm away."
-    elif brighter > MAX_SIDE_RATIO * darker:
+    if brighter > MAX_SIDE_RATIO * (darker + 1):
         problem = "One is much darker. Check its lens for a cap or a closed aperture."
+    elif brighter < DARK_LEVEL:
+        problem = "Both are dark. Remove any lens caps, add light, and aim at something near."
     elif darker > BRIGHT_LEVEL:
         problem = "Both are overexposed. Aim at something 40 cm away, or reduce the light."
     elif photo.pairing_problem is not None:

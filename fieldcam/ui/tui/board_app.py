@@ -1,5 +1,6 @@
 """The screen of `fieldcam calibrate --camera`: first focusing, and then the board's poses."""
 
+from collections import deque
 from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -31,8 +32,10 @@ from fieldcam.vision.quality import get_central_region
 from fieldcam.workflows.board_capture import BoardCapture
 
 SIDES = "left", "right"
-FOCUS_HINT = "Aim at the board from 35 cm. Turn each lens to its best sharpness, and lock it."
+FOCUS_HINT = "Rest the camera 35 cm from the board. Turn each lens to its best, and lock it."
 CELL_OPACITY = 0.35
+BEST_OF_FRAMES = 60
+"""Sharpness also depends on the scene, so the best of long ago may be out of reach."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -80,7 +83,7 @@ class BoardApp(BaseApp[None]):
     def __init__(self, capture: BoardCapture, appearance: Appearance) -> None:
         super().__init__(appearance)
         self._capture = capture
-        self._best_sharpness = dict.fromkeys(SIDES, 0.0)
+        self._sharpness = {side: deque[float](maxlen=BEST_OF_FRAMES) for side in SIDES}
         self._has_started = Event()
         self._wants_frame = Event()
         self._should_stop = Event()
@@ -131,7 +134,8 @@ class BoardApp(BaseApp[None]):
             band = Band(Tone.ASK, f"{capture.kept} KEPT", capture.message)
         self.query_one(BandPanel).show(band)
         for side, sketch in captured.sketches.items():
-            best = self._best_sharpness[side] = max(self._best_sharpness[side], sketch.sharpness)
+            self._sharpness[side].append(sketch.sharpness)
+            best = max(self._sharpness[side])
             title = f"{side.capitalize()}: sharpness {sketch.sharpness:.0f}, best {best:.0f}"
             legend = "Yellow needs the board" if sketch.cells else ""
             set_titles(self.query_one(f"#{side}-lens"), title, legend)

@@ -132,10 +132,10 @@ def format_findings(findings: Findings) -> Iterator[str]:
 
 
 def _format_trial(trial: CameraCheck) -> Iterator[str]:
-    """Format the controls during a trial, and then its checks."""
-    if trial.status is not None:
-        yield from (*format_table(list(trial.status.details.items()), "<<"), "")
+    """Format a trial's checks, and then the camera's controls."""
     yield from format_checks(judge_camera(trial))
+    if trial.status is not None:
+        yield from ("", *format_table(list(trial.status.details.items()), "<<"))
 
 
 def format_device(device: UsbDevice) -> Iterator[str]:
