@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+from collections import deque
 from collections.abc import Callable, Iterator
 from itertools import cycle
 from pathlib import Path
@@ -198,6 +199,21 @@ def test_exposure_adapts_within_its_limit_and_is_restored(
     assert (camera.controls[GAIN] > 0) == (light > 80)
     app.call(App.close)
     assert (camera.controls[EXPOSURE_MODE], camera.controls[GAIN]) == (AUTOMATIC, 0)
+
+
+@pytest.mark.parametrize("light", [5, 160])
+def test_exposure_does_not_overshoot_on_a_sensor_that_is_three_frames_late(
+    bus: VideoBus, app: FunctionProcess, light: float
+) -> None:
+    recent = deque[bytes](maxlen=4)
+
+    def delay(sequence: int, content: bytes) -> bytes:
+        recent.append(content)
+        return recent[0]
+
+    bus.plug(Camera(JPEG, light=light, damage=delay)).show(texture())
+    app.call(App.open)
+    assert 80 < decode(app.call(App.capture)).left.mean() < 150
 
 
 def test_preview_is_the_newest_frame_with_the_time_of_its_exposure(

@@ -190,6 +190,15 @@ def test_forbidden_camera_is_reported_with_udev_rule(capsys: Capture, usb_bus: U
     assert "interface 0.0: class ef/05/00" in out and UDEV_RULE in out
 
 
+def test_uvc_camera_needs_no_access_to_its_usb_device(
+    capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sent, "_MISCELLANEOUS", 0x0E)
+    rig = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
+    usb_bus.plug(rig.cameras[0], permitted=False)
+    assert [device["error"] for device in run_probe(capsys)["devices"]] == [None]
+
+
 @pytest.mark.parametrize("xml", [b"<a", b"", b"<a/>"])
 def test_invalid_feature_file_is_bundled_unchanged(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, xml: bytes
