@@ -5,6 +5,7 @@ from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
+from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.errors import CaptureTimeoutError, FlashError, IncompleteFrameError
 from fieldcam.storage.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
 from fieldcam.storage.formats.images import decode_capture, encode_png
@@ -27,6 +28,9 @@ class BoardCapture:
 
     def __init__(self, camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
         """Prepare to save at least `enough` pairs into an empty folder."""
+        if isinstance(camera, UvcCamera):
+            # A level checkerboard looks torn. A real tear in it shows as motion instead.
+            camera.allow_seams()
         self._camera = camera
         self._folder = folder
         self._board = board

@@ -67,6 +67,10 @@ class UvcCamera:
         self._previewed_s = preview.time_s
         return preview
 
+    def allow_seams(self) -> None:
+        """Keep frames that look torn, because the scene itself has such an edge along a row."""
+        self._call(MIN_TIMEOUT_S, _allow_seams)
+
     def read_status(self) -> StreamStatus:
         """Return the counts of frames, and the camera's controls."""
         return self._call(MIN_TIMEOUT_S, _read_status)
@@ -141,6 +145,10 @@ def _capture(at_s: float | None) -> tuple[bytes, float]:
 
 def _preview(after_s: float) -> Preview:
     return _streams[0].preview(after_s)
+
+
+def _allow_seams() -> None:
+    _streams[0].checker.allows_seams = True
 
 
 def _read_status() -> StreamStatus:

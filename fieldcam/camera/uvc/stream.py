@@ -137,6 +137,7 @@ class FrameChecker:
     """The checks for damage, with a count of what they have refused."""
 
     def __init__(self) -> None:
+        self.allows_seams = False
         self.checked = 0
         self.refused = Counter[Damage]()
         self.last_refusal: tuple[Frame, Damage] | None = None
@@ -158,7 +159,7 @@ class FrameChecker:
         """Return whether all parts of a frame are in their places, and otherwise refuse it."""
         if decoded.frame.mode.fourcc == "YUYV" and is_shifted(decoded.pixels):
             self._refuse(decoded.frame, Damage.SHIFTED)
-        elif has_seam(_to_gray(decoded.pixels)):
+        elif not self.allows_seams and has_seam(_to_gray(decoded.pixels)):
             self._refuse(decoded.frame, Damage.TORN)
         else:
             return True
@@ -247,7 +248,7 @@ class Stream:
         self._device = device
         self._mode = mode
         self._exposure: ExposureControl | None = None
-        self._checker = FrameChecker()
+        self.checker = FrameChecker()
         self._intact_s = -math.inf
         """The time of the last preview whose content was found to be intact."""
         kept = max(math.ceil(MAX_PHOTO_DELAY_S * (mode.fps or DEFAULT_FPS)), BURST_FRAMES)
@@ -286,15 +287,15 @@ class Stream:
             IncompleteFrameError: If the newest few are all damaged.
         """
         for frame in islice(reversed(self._wait_for_frames(after_s)), BURST_FRAMES):
-            if (decoded := self._checker.decode(frame)) is None:
+            if (decoded := self.checker.decode(frame)) is None:
                 continue
             if frame.timestamp_s - self._intact_s > SEAM_CHECK_S:
-                if not self._checker.check_content(decoded):
+                if not self.checker.check_content(decoded):
                     continue
                 self._intact_s = frame.timestamp_s
             self._adjust_exposure(decoded)
             return decoded.make_preview()
-        raise self._checker.make_error(self._device.name)
+        raise self.checker.make_error(self._device.name)
 
     def select(self, at_s: float) -> Frame:
         """Return the sharpest undamaged frame around a preview's time, without waiting for any.
@@ -308,13 +309,13 @@ class Stream:
         if not near:
             raise LatePhotoError
         near.sort(key=lambda frame: abs(frame.timestamp_s - at_s))
-        complete = filter(None, map(self._checker.decode, near))
+        complete = filter(None, map(self.checker.decode, near))
         while burst := list(islice(complete, BURST_FRAMES)):
             for decoded in sorted(burst, key=DecodedFrame.measure_sharpness, reverse=True):
-                if self._checker.check_content(decoded):
+                if self.checker.check_content(decoded):
                     return decoded.frame
         self._intact_s = -math.inf  # The next photo must be chosen by an intact preview.
-        raise self._checker.make_error(self._device.name)
+        raise self.checker.make_error(self._device.name)
 
     def capture(self, after_s: float) -> Frame:
         """Return the sharpest frame of a well-exposed burst after a `time.monotonic` time."""
@@ -352,7 +353,7 @@ class Stream:
         with self._arrived:
             if lengths := [len(frame.buffer.content) for frame in self._frames]:
                 details["frame length"] = f"{min(lengths)} to {max(lengths)} bytes"
-        checker = self._checker
+        checker = self.checker
         refused = {damage.value: count for damage, count in checker.refused.items()}
         content = b"" if checker.last_refusal is None else checker.last_refusal[0].buffer.content
         return StreamStatus(self._delivered, checker.checked, refused, details, content)
@@ -389,12 +390,12 @@ class Stream:
             after_s = frame.timestamp_s
             if not self._is_settled(frame):
                 continue
-            decoded = self._checker.decode(frame)
-            if decoded is not None and self._checker.check_content(decoded):
+            decoded = self.checker.decode(frame)
+            if decoded is not None and self.checker.check_content(decoded):
                 yield decoded
             else:
                 bad += 1
-        raise self._checker.make_error(self._device.name)
+        raise self.checker.make_error(self._device.name)
 
     def _is_settled(self, frame: Frame) -> bool:
         return self._exposure is None or frame.controls_s > self._exposure.changed_s

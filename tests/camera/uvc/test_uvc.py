@@ -14,7 +14,13 @@ from time import monotonic, sleep
 import cv2
 import numpy as np
 import pytest
-from support.calibration_boards import photograph, printed_checkerboard, random_poses, random_rig
+from support.calibration_boards import (
+    Lens,
+    Pose,
+    Rig,
+    photograph,
+    printed_checkerboard,
+)
 from support.emulated_camera.plugged_bus import find_unsupported_reason
 from support.emulated_uvc import (
     AUTOMATIC,
@@ -354,8 +360,9 @@ def test_calibration_screen_keeps_no_pair_before_the_focus_is_locked(
     bus: VideoBus, tmp_path: Path
 ) -> None:
     rng, board = np.random.default_rng(0), printed_checkerboard(9, 6, 20)
-    rig = random_rig(rng).shrunk(2)
-    (pose,) = random_poses(rng, rig, board, 1)
+    lens = Lens(760, 760, 319.5, 239.5, (0.0,) * 5)
+    rig = Rig(lens, lens, np.eye(3), np.array([-60.0, 0.0, 0.0]), (640, 480))
+    pose = Pose(np.eye(3), np.array([-60.0, -60.0, 340.0]))  # Level, so its rows look like seams.
     bus.plug(Camera(MODULE[2:3])).show(as_rgb(np.hstack(photograph(rig, board, pose, rng))))
     taken = tmp_path / "taken"
     command = sys.executable, "-m", "fieldcam", "calibrate", str(taken), "--camera"

@@ -34,7 +34,7 @@ pytestmark = pytest.mark.integration
 
 SEEDS, DAYS = (4, 5), 4
 SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
-MAX_ROUNDS = 6
+MAX_ROUNDS = 3
 """A pose is shown again, because the camera may have seen it move."""
 GUIDE = Path(__file__).parents[3] / "docs/how-to/choose-a-camera.md"
 FIELDCAM = (sys.executable, "-m", "fieldcam")
@@ -45,21 +45,24 @@ def join_swapped(left: ImageU8, right: ImageU8) -> ImageU8:
 
 
 def hold_board(camera: Calibration) -> Iterator[tuple[ImageU8, ImageU8]]:
-    """Yield photos of the poses that a person would choose who follows the instructions."""
+    """Yield photos of the poses that a person would choose who follows the instructions.
+
+    They cover everything twice, because a board at the very edge is not always detected.
+    """
     lens = Lens(camera.focal_px, camera.focal_px, camera.cx_px, camera.cy_px, (0.0,) * 5)
     rig = Rig(lens, lens, np.eye(3), np.array([-camera.baseline_mm, 0, 0]), camera.size_px)
     rng, board = np.random.default_rng(1), printed_checkerboard(9, 6, 20)
     corners_mm = 20 * np.array([(x, y, 0) for y in range(1, 6) for x in range(1, 9)], np.float32)
-    guide = BoardGuide(camera.size_px)
-    for pose in random_poses(rng, rig, board, 5000):
-        left_px, right_px = (
-            lens.project(corners_mm @ own.rotation.T + own.place_mm).astype(np.float32)
-            for own in (pose, rig.right_pose(pose))
-        )
-        if guide.consider(BoardView("", corners_mm, right_px, left_px)).keep:
-            yield photograph(rig, board, pose, rng)
-        if guide.done:
-            return
+    poses = random_poses(rng, rig, board, 5000)
+    for guide in BoardGuide(camera.size_px, 16), BoardGuide(camera.size_px, 0):
+        while not guide.done:
+            pose = next(poses)
+            left_px, right_px = (
+                lens.project(corners_mm @ own.rotation.T + own.place_mm).astype(np.float32)
+                for own in (pose, rig.right_pose(pose))
+            )
+            if guide.consider(BoardView("", corners_mm, right_px, left_px)).keep:
+                yield photograph(rig, board, pose, rng)
 
 
 def answer_calibration(
@@ -71,7 +74,7 @@ def answer_calibration(
         if "enough views" in line:
             return
         camera.show(frame)
-    raise AssertionError("The poses of the board do not complete the calibration.")
+    raise AssertionError(f"The poses do not complete the calibration: {process.stderr.readline()}")
 
 
 def answer_accuracy_check(
