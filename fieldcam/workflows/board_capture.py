@@ -8,7 +8,8 @@ from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.errors import CaptureTimeoutError, FlashError, IncompleteFrameError
 from fieldcam.storage.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
-from fieldcam.storage.formats.images import decode_capture, encode_png
+from fieldcam.storage.formats.images import decode_capture, encode_png, measure_sharpness
+from fieldcam.types import ImageU8
 from fieldcam.vision.calibration.boards import Board
 from fieldcam.vision.calibration.coverage import BoardGuide, Cell, is_still
 from fieldcam.vision.calibration.procedure import (
@@ -17,7 +18,8 @@ from fieldcam.vision.calibration.procedure import (
     FailedDetection,
     detect_board,
 )
-from fieldcam.vision.calibration.rectification import demosaic_pair
+from fieldcam.vision.calibration.rectification import as_gray, demosaic_pair
+from fieldcam.vision.quality import get_central_region
 
 MAX_FAILURES = 10
 """After this many lost photos in a row, the camera's error ends the capture."""
@@ -73,6 +75,12 @@ class BoardCapture:
             return None
         self._failures = 0
         return BoardPair("", pair.left, pair.right)
+
+    @staticmethod
+    def measure_focus(image: ImageU8) -> float:
+        """Return the sharpness of the center of an (H, W) or (H, W, 3) image."""
+        height, width = image.shape[:2]
+        return measure_sharpness(as_gray(image[get_central_region(width, height).slices]))
 
     def examine(self, pair: BoardPair, before: BoardPair) -> None:
         """Save a pair if its board is in a useful pose, and has not moved since just `before`.

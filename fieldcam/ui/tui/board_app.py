@@ -1,11 +1,13 @@
 """The screen of `fieldcam calibrate --camera`: first focusing, and then the board's poses."""
 
+from __future__ import annotations
+
 from collections import deque
 from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from threading import Event
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 import numpy as np
 from PIL import Image, ImageOps
@@ -16,7 +18,6 @@ from textual.message import Message
 
 from fieldcam.report.canvas import INK, Canvas, Size
 from fieldcam.report.photos import Crop
-from fieldcam.storage.formats.images import measure_sharpness
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
 from fieldcam.ui.tui.appearance import FILLS, Appearance, Tone
@@ -25,11 +26,11 @@ from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.widgets.basic import BandPanel, BigButton, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
 from fieldcam.ui.tui.widgets.sketch import Marks
-from fieldcam.vision.calibration.coverage import Cell
-from fieldcam.vision.calibration.procedure import BoardPair
-from fieldcam.vision.calibration.rectification import as_gray
-from fieldcam.vision.quality import get_central_region
-from fieldcam.workflows.board_capture import BoardCapture
+
+if TYPE_CHECKING:
+    from fieldcam.vision.calibration.coverage import Cell
+    from fieldcam.vision.calibration.procedure import BoardPair
+    from fieldcam.workflows.board_capture import BoardCapture
 
 SIDES = "left", "right"
 FOCUS_HINT = "Rest the camera 35 cm from the board. Turn each lens to its best, and lock it."
@@ -163,7 +164,5 @@ class BoardApp(BaseApp[None]):
             examining.result()
 
     def _sketch(self, side: str, image: ImageU8) -> LensSketch:
-        height, width = image.shape[:2]
-        center = as_gray(image[get_central_region(width, height).slices])
         cells = tuple(cell for cell in self._capture.missing_cells if cell.side == side)
-        return LensSketch(image, cells, measure_sharpness(center))
+        return LensSketch(image, cells, self._capture.measure_focus(image))
