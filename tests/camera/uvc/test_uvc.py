@@ -241,7 +241,7 @@ def test_chosen_moment_gives_its_sharpest_intact_frame_without_a_new_one(
     bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...]
 ) -> None:
     camera = bus.plug(Camera(formats, has_controls=False))
-    torn = np.roll(texture(), 100, axis=0)
+    torn = np.roll(texture(blur_px=1.5), 100, axis=0)  # In finer noise, no seam can be seen.
     # Opening takes the first. The others fill the kernel's buffers, so they are consecutive.
     scenes = [texture(), torn, texture(blur_px=3), texture(blur_px=2)]
     contents = [camera.encode(scene, formats[0]) for scene in scenes]
