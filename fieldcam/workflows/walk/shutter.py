@@ -289,9 +289,9 @@ class Shutter:
             failure = CameraFailed(as_fieldcam_error(error))
             self._report.outcome(failure)
             self._missed = failure.error.message
-            self._reported.add(self._missed)
             self._was_unplugged = isinstance(error, CameraUnpluggedError)
             self._close_camera()
+            self._reported.add(self._missed)
         else:
             self._reported.clear()
             self._late_photos = 0
