@@ -312,7 +312,8 @@ def test_forbidden_camera_is_listed_with_the_udev_rule() -> None:
 
 def test_printed_udev_rule_matches_the_shipped_one() -> None:
     lines = (ROOT / "systemd" / Path(UDEV_RULE_PATH).name).read_text().splitlines()
-    assert [line for line in lines if 'SUBSYSTEM=="usb"' in line] == [UDEV_RULE]
+    assert [line for line in lines if "ef0500" in line] == [UDEV_RULE]
+    assert any("2b03" in line and 'power/control}="on"' in line for line in lines)  # For ZEDs.
 
 
 def test_camera_unplugged_during_enumeration_is_omitted() -> None:

@@ -6,6 +6,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from support.checking import open_check
 from support.factories.results import TAG, encoded, make_analysis_result
 from support.requests import Request, apply, choose_other_cluster, do, on, on_list, one_more
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
@@ -32,6 +33,7 @@ from fieldcam.storage.journal.events import (
     WalkOpened,
 )
 from fieldcam.types import RoutePosition, ScanState, Setting, Status, Verdict
+from fieldcam.ui.tui.list_check import Control
 
 
 @pytest.fixture
@@ -154,11 +156,20 @@ def count_before(walk: StoredWalk, day: int) -> int | None:
     return walk.season.load_list(11, FIRST_DAY + timedelta(day)).count_before
 
 
+def test_other_cluster_than_the_views_suggest_counts_once_it_is_confirmed(walk: StoredWalk) -> None:
+    walk.accept(walk.visit(), 11)
+    visit = OpenVisit(walk.store, walk.visit())
+    for request in do(go_to, 11), on_list(choose_other_cluster):
+        apply(visit, request)
+    assert count_before(walk, 3) is None and visit.now.load_list(11).needs_check
+    open_check(visit, 11, is_at_tree=False).press(Control.CONFIRM)
+    assert count_before(walk, 3) == visit.now.load_list(11).present < 5
+
+
 CORRECTIONS = {
     "removed": (on(5, remove), 4),
     "king": (on(1, mark_king), 5),
     "added": (one_more(8.0), 6),
-    "other cluster": (on_list(choose_other_cluster), 3),
 }
 
 

@@ -1,6 +1,7 @@
 """What becomes of the corrections and the numbers of version 0.9.0, and of that version itself."""
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -95,7 +96,7 @@ def test_old_caliper_size_that_names_no_fruit_needs_a_check(made: StoredWalk) ->
 
 @pytest.mark.slow
 def test_version_0_9_0_refuses_the_new_formats_and_loses_nothing(
-    tmp_path: Path, capsys: Capture
+    tmp_path: Path, capfd: Capture
 ) -> None:
     archive = subprocess.check_output(["git", "archive", RELEASE_0_9_0], cwd=ROOT)
     subprocess.run(["tar", "-x"], input=archive, cwd=tmp_path, check=True)
@@ -109,7 +110,8 @@ def test_version_0_9_0_refuses_the_new_formats_and_loses_nothing(
     assert run_old("-c", OLD_WALK, data) == 0
     assert run_old("-m", "fieldcam", "--data", data, "sync", inbox) == 0
     pull = "--data", other, "sync", "--pull", inbox
-    assert run_old("-m", "fieldcam", *pull) == 0
+    (fingerprint,) = re.findall(r"fingerprint is ([\w-]+)", capfd.readouterr().out)
+    assert run_old("-m", "fieldcam", *pull, "--trust", fingerprint) == 0
 
     with small_store(data) as store:
         walk = StoredWalk(store)
@@ -122,9 +124,10 @@ def test_version_0_9_0_refuses_the_new_formats_and_loses_nothing(
     before = read_files(data), read_files(inbox)
     for command in "growth", "verify", "recover --yes":
         assert run_old("-m", "fieldcam", "--data", data, *command.split()) == 4
-    assert run_old("-m", "fieldcam", *pull) != 0
+    run_old("-m", "fieldcam", *pull)
+    assert "Received 0 records" in capfd.readouterr().err
     assert (read_files(data), read_files(inbox)) == before
 
-    assert run(capsys, *pull)[0] == run(capsys, "--data", other, "verify")[0] == 0
+    assert run(capfd, *pull)[0] == run(capfd, "--data", other, "verify")[0] == 0
     with small_store(other) as store:
         assert len(store.choose_season("North").load_lists(TAG_ID).by_day) == 3

@@ -148,13 +148,11 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
                 finally:
                     process.kill()
             assert process.returncode == 0, messages
-        sizes_mm = [
-            fruit["diameter_mm"] or 0
-            for fruit in json.loads(output)["fruitlets"]
-            if fruit["in_target"]
-        ]
-        largest_mm = max(fruit.diameter_mm for fruit in cluster.truth.target)
-        assert max(sizes_mm) == pytest.approx(largest_mm, abs=SIZE_MM)
+        listed = [fruit for fruit in json.loads(output)["fruitlets"] if fruit["in_target"]]
+        sizes_mm = np.array([fruit["diameter_mm"] for fruit in listed if fruit["diameter_mm"]])
+        true_mm = [fruit.diameter_mm for fruit in cluster.truth.target]
+        assert len(sizes_mm) >= 3  # One photo does not give every fruitlet.
+        assert np.abs(sizes_mm[:, None] - true_mm).min(axis=1).max() < SIZE_MM
 
         for (seed, day), capture in captures.items():
             camera.show(join_swapped(capture.raw.left, capture.raw.right))
