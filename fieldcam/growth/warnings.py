@@ -49,6 +49,8 @@ class WarningCode(StrEnum):
     UNDECIDED_CAPTURES = "undecided_captures"
     UNANSWERED_QUESTIONS = "unanswered_questions"
     EMPTY_SCANS = "empty_scans"
+    REJECTED_FIRST_LIST = "rejected_first_list"
+    UNMATCHED_CALIPERS = "unmatched_calipers"
     COUNTS_DIFFER = "counts_differ"
     BARE_TREE = "bare_tree"
     IMPOSSIBLE_SIZES = "impossible_sizes"

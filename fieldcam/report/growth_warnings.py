@@ -67,6 +67,14 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Tag {items} showed no fruit, or perhaps another cluster's.",
         "Say whether it is bare, or scan it again.",
     ),
+    Code.REJECTED_FIRST_LIST: (
+        "Tag {items} is left out, because its first list was marked as wrong.",
+        "If it has lost its fruit instead, the crop load is too high: reopen that list.",
+    ),
+    Code.UNMATCHED_CALIPERS: (
+        "Tag {items} has a caliper entry for a fruitlet that its earlier list no longer has.",
+        "Correct that list, or the entry.",
+    ),
     Code.COUNTS_DIFFER: (
         "By the counts, the lists are off by about {fruitlets}.",
         "Add missed fruitlets and remove false ones.",

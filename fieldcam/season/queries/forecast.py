@@ -20,6 +20,7 @@ from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
 from fieldcam.types import BlockRecord, ClusterCount, EntryId, Position, ScanState, TreeLocation
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
 from fieldcam.types.videos import PHONE_NOTICE
 
 MAX_SPREAD_M = 30.0
@@ -62,9 +63,7 @@ def forecast_block(
     tree_settings = list(map(season.get_settings, season.trees)) or [season.get_settings()]
     plan = CropPlan.from_trees(tree_settings, season.get_settings())
     report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
-    questions = _warn_of_unchecked(
-        clusters, report.forecast.start.first, report.forecast.end.days[-1]
-    )
+    questions = check_lists(clusters, report.forecast.start.first, report.forecast.end.days[-1])
     problems = *check_records(season, clusters), *questions, *report.problems
     report = replace(report, problems=problems)
     plans = {
@@ -178,16 +177,28 @@ def check_records(
     yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
 
 
-def _warn_of_unchecked(
+def check_lists(
     clusters: Mapping[int, ClusterLists], start: date, end: date
 ) -> Iterator[ForecastWarning]:
-    """Yield a warning about the clusters whose lists of the interval need a check."""
-    tags = [
-        tag_id
-        for tag_id, lists in clusters.items()
-        if any(start <= day <= end for day in lists.unchecked)
-    ]
-    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, tags)
+    """Warn about the clusters whose lists of an interval need a person's attention."""
+    unchecked = []
+    rejected = []
+    unmatched = []
+    for tag_id, lists in clusters.items():
+        if any(start <= day <= end for day in lists.unchecked):
+            unchecked.append(tag_id)
+        first_known = min(lists.by_day, default=date.min)
+        for day, listed in lists.all_by_day.items():
+            is_rejected = listed.is_confirmed or listed.ambiguity is Ambiguity.OTHER_CLUSTER
+            if is_rejected and day < first_known <= end and not lists.has_outcome_near(day):
+                rejected.append(tag_id)
+            # A visit without photos has no picture on which it could be checked.
+            is_unmatched = Disagreement.CALIPERS in listed.disagreements and not listed.used
+            if is_unmatched and start <= day <= end:
+                unmatched.append(tag_id)
+    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, unchecked)
+    yield from warn_of(WarningCode.REJECTED_FIRST_LIST, sorted(set(rejected)))
+    yield from warn_of(WarningCode.UNMATCHED_CALIPERS, sorted(set(unmatched)))
 
 
 def _iter_notes(season: StoredSeason) -> Iterator[str]:
