@@ -796,8 +796,11 @@ class _Tracker:
                 is_new = absence is None and not track.had_fallen(scan.day)
                 if is_new and fits and confirmation.present:
                     self.disagreements.add(Disagreement.NEW_ABSENCE)
-        present = sum(track.visits[scan.day].is_present for track in self.tracks)
-        if confirmation is not None and present != confirmation.present:
+        if confirmation is None:
+            return
+        present = {track for track in self.tracks if track.visits[scan.day].is_present}
+        returned = present & statements.absences.keys() & statements.other_entries.keys()
+        if len(present) != confirmation.present or returned or set(statements.hidden) - present:
             self.disagreements.add(Disagreement.CALIPERS)
 
     @property

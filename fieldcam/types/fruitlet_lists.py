@@ -101,7 +101,7 @@ class Disagreement(StrEnum):
     GAINED_FRUIT = "gained_fruit"
     """It has fruit that an earlier list, which was confirmed at the tree, ruled out."""
     CALIPERS = "calipers"
-    """A caliper entry cannot be tied to its fruit, or has changed a confirmed list's count."""
+    """A caliper entry cannot be tied to its fruit, or has changed a confirmed list's members."""
 
 
 @dataclass(frozen=True, slots=True, order=True)

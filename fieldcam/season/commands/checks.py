@@ -86,6 +86,15 @@ def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
     return EditableList(tuple(season.load_scans(tag_id)), day, season.load_list(tag_id, day))
 
 
+def plan_list(
+    visit: OpenVisit, tag_id: int, edited: "EditableList", summary: str
+) -> events.ListStored:
+    """Return the event that stores an edited list. The `summary` says what was changed."""
+    is_unknown = edited.listed.outcome is ScanOutcome.UNKNOWN
+    visit_id = visit.get_id_on(edited.day)
+    return events.ListStored(visit_id, tag_id, edited.scan.checked, summary, is_unknown)
+
+
 def store_list(
     visit: OpenVisit, tag_id: int, edited: "EditableList", summary: str, *others: events.Event
 ) -> str:
@@ -97,11 +106,7 @@ def store_list(
     """
     day = edited.day
     before = visit.now.season.load_lists(tag_id)
-    is_unknown = edited.listed.outcome is ScanOutcome.UNKNOWN
-    stored = events.ListStored(
-        visit.get_id_on(day), tag_id, edited.scan.checked, summary, is_unknown
-    )
-    visit.store.append(stored, *others)
+    visit.store.append(plan_list(visit, tag_id, edited, summary), *others)
 
     after = visit.now.season.load_lists(tag_id)
     numbers = after.all_by_day[day].numbers

@@ -1,7 +1,8 @@
 """Commands about one fruitlet of a list: marks, matches and caliper sizes.
 
 Each names its fruitlet with a `Pick`, and its event names the row by its pixels. A key that is
-pressed twice therefore changes nothing more. None stores a list, unless it joins two rows.
+pressed twice therefore changes nothing more. Only joining two rows, or swapping numbers with a row
+that was added by hand, stores a list.
 """
 
 from collections.abc import Iterator, Mapping
@@ -10,7 +11,7 @@ from datetime import date
 from msgspec.structs import replace
 
 from fieldcam.season.commands import check_diameter
-from fieldcam.season.commands.checks import Pick, find_row, open_list, store_list
+from fieldcam.season.commands.checks import Pick, find_row, open_list, plan_list, store_list
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.scan_progress import check_unlocked
 from fieldcam.season.commands.visit import OpenVisit
@@ -301,10 +302,28 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
         previous = season.get_scan(tag_id, day).entries.get(row.entry_number or 0)
         value = size or (previous.event if previous else events.Matched(*scan, number=row.number))
         entry = replace(_tie_to_row(visit, replace(value, number=row.number), day), number=number)
-        visit.store.append(entry, *_plan_renumbering(visit, tag_id, day, swap, entry), *elsewhere)
+        stated = entry, *_plan_renumbering(visit, tag_id, day, swap, entry), *elsewhere
+        visit.store.append(*stated, *_plan_kept_labels(visit, tag_id, row, other))
     if diameter_mm is None:
         return f"This is fruitlet {number}."
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
+
+
+def _plan_kept_labels(
+    visit: OpenVisit, tag_id: int, row: ListedFruitlet, other: ListedFruitlet | None
+) -> list[events.ListStored]:
+    """Return the event that keeps the other rows' numbers when `row` and `other` swap theirs.
+
+    A proposed list is numbered around the fruitlets that no photo shows. So if one of those takes
+    the number of `row`, the list on which `row` first appeared must be stored.
+    """
+    if other is None or other is row or other.refs or other.earlier_refs:
+        return []
+    first_ref, *_ = row.earlier_refs + row.refs
+    editable = open_list(visit, tag_id, visit.now.season.captures[first_ref.view].day)
+    if editable.scan.is_touched:
+        return []
+    return [plan_list(visit, tag_id, editable.reopen(), "two numbers swapped")]
 
 
 def _iter_size_warnings(

@@ -7,6 +7,7 @@ SciPy, so that happens only when a list is computed.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
+from itertools import product
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
@@ -127,6 +128,8 @@ def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanIn
             entry = _build_entry(attempt, statement)
             pixels = _follow_pixels(entry.pixels, cluster, views, [*inputs, scan_input])
             entries.append(replace(entry, pixels=pixels))
+        if scan_input.disagreement is None and _reuses_unseen_number(attempt, cluster):
+            scan_input = replace(scan_input, disagreement=Disagreement.CALIPERS)
         is_sheet = attempt.is_calipered and not scan_input.views
         return replace(scan_input, entries=tuple(entries), is_sheet=is_sheet)
 
@@ -208,6 +211,25 @@ def _build_entry(scan: Scan, statement: Statement[events.RowEvent]) -> RowEntry:
             overrides = event.overrides and not (scan.is_calipered and event.seen_at is None)
             return replace(entry, diameter_mm=event.diameter_mm, overrides_camera=overrides)
     return entry
+
+
+def _reuses_unseen_number(scan: Scan, cluster: Cluster) -> bool:
+    """Return whether a photographed row's entry has the number of another crew's earlier one.
+
+    If that one names no pixels, only the number links the two. It may then be equal by chance,
+    unless a person who had both has entered one of them or confirmed the list.
+    """
+    stored = scan.stored_list if scan.checked.confirmation else None
+    earlier_scans = [other for other in cluster.scans.values() if other.day < scan.day]
+    for (number, today), earlier_scan in product(scan.entries.items(), earlier_scans):
+        earlier = earlier_scan.entries.get(number)
+        if earlier is None or earlier.event.pixels or not today.event.pixels:
+            continue
+        was_known = today.entry.has_seen(earlier.entry) or earlier.entry.has_seen(today.entry)
+        was_checked = stored is not None and stored.entry.has_seen(earlier.entry)
+        if not (was_known or was_checked):
+            return True
+    return False
 
 
 def _has_seen_result(entry: Entry, view: Capture) -> bool:

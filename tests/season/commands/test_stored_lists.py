@@ -15,6 +15,8 @@ from support.factories.results import encoded
 from support.requests import apply, do, on, one_more, pick
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
+from fieldcam.growth.warnings import WarningCode
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
 from fieldcam.season.commands.captures import retake, start_again
 from fieldcam.season.commands.checks import add_outline
 from fieldcam.season.commands.counts import enter_count
@@ -24,9 +26,9 @@ from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import list_unchecked
-from fieldcam.season.queries.forecast import build_record, load_clusters
+from fieldcam.season.queries.forecast import build_record, check_lists, load_clusters
 from fieldcam.storage.journal import events
-from fieldcam.types import AnalysisResult, DetectionRef, Flag, Presence
+from fieldcam.types import AnalysisResult, Answer, DetectionRef, Flag, Presence
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.tui.list_check import Control
@@ -445,3 +447,69 @@ def test_rows_circle_on_an_unlisted_fruit_is_refused(ann: Crew) -> None:
     circle = Outline(keys[0], replace(other, flags=(Flag.MANUAL,)), is_circle=True)
     with pytest.raises(CommandRefusedError):
         apply(ann.open(0), do(add_outline, circle, pick(ann.open(0), 1, TAG)))
+
+
+def enter_sheet(crew: Crew, day: int, sizes_mm: Sequence[float]) -> None:
+    apply(crew.open(day), do(open_cluster, TAG), True)
+    for size_mm in sizes_mm:
+        apply(crew.open(day), do(enter_caliper, size_mm))
+
+
+def list_warnings(crew: Crew) -> list[WarningCode]:
+    clusters = load_clusters(crew.walk.season)
+    return [warning.code for warning in check_lists(clusters, to_date(0), to_date(4))]
+
+
+def test_caliper_entries_that_exchange_two_confirmed_members_need_a_check(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.circle(4, OWN[:3])
+    ann.check(4, is_at_tree=True).keep_hidden(2)
+    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
+    apply(ann.open(4), do(enter_caliper, Answer.FALLEN, 2))
+    apply(ann.open(4), do(enter_caliper, 9.3, 5))
+    assert ann.load(4).needs_check
+    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
+    assert not ann.load(4).needs_check
+
+
+@pytest.mark.parametrize("has_synced", [False, True])
+def test_size_under_the_number_of_an_unseen_sheet_needs_a_check(
+    ann: Crew, bob: Crew, has_synced: bool
+) -> None:
+    enter_sheet(ann, 0, (9, 8, 7.5, 8.5, 6.5))
+    apply(ann.open(0), do(finish_calipers))
+    if has_synced:
+        ann.sync(bob)
+    bob.circle(4, OWN)
+    apply(bob.open(4), on(2, enter_size, 2, 11.3, tag_id=TAG))
+    ann.sync(bob)
+    assert ann.load(4).needs_check is not has_synced
+    ann.check(4).press(Control.CONFIRM)
+    assert not ann.load(4).needs_check
+
+
+@pytest.mark.parametrize("day", [0, 4])
+def test_swap_with_a_fruitlet_added_by_hand_renumbers_no_other(ann: Crew, day: int) -> None:
+    ann.circle(0, OWN[:4])
+    ann.circle(4, OWN[:4])
+    apply(ann.open(day), one_more(6.5))
+    before = ann.load(day).numbers
+    apply(ann.open(day), on(1, enter_size, 5, 10.0, tag_id=TAG), True)
+    expected = {ref: 5 if number == 1 else number for ref, number in before.items()}
+    assert ann.load(day).numbers == expected
+
+
+def test_forecast_names_a_caliper_sheet_that_has_lost_its_fruit(ann: Crew) -> None:
+    keys = ann.circle(0, OWN)
+    enter_sheet(ann, 4, (11.8, 11.3, 10.8, 10.3, 9.3))
+    assert list_warnings(ann) == []
+    ann.analyze(keys, 0, OWN[1:])
+    assert list_warnings(ann) == [WarningCode.UNMATCHED_CALIPERS]
+
+
+def test_forecast_names_a_cluster_whose_first_list_was_rejected(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.circle(4, OTHER)
+    ann.check(4).press(Control.EARLIER)
+    ann.check(0).press(Control.CONFIRM)
+    assert list_warnings(ann) == [WarningCode.REJECTED_FIRST_LIST]
