@@ -183,7 +183,7 @@ def frame_cluster(
         sensor = replace(shot.sensor, focus_mm=_adapt_range_mm(shot.sensor.focus_mm, calibration))
         is_compressed = block.camera is CameraPreset.USB_MODULE  # A ZED sends YUYV.
         shot = replace(shot, sensor=sensor if is_compressed else replace(sensor, jpeg_quality=None))
-    scene = clear_tag_occluders(scene, shot, calibration)
+    scene = clear_tag_occluders(scene, shot.pose, calibration)
     renderer = Renderer(scene, shot.pose, calibration, shot.light)
     return FramedCluster(plan, cluster_index, day, view, shot, renderer)
 
@@ -199,13 +199,12 @@ def develop_capture(views: StereoViews) -> SimulatedCapture:
     return SimulatedCapture(raw, calibration, views.truth)
 
 
-def clear_tag_occluders(scene: Scene, shot: RandomExposure, calibration: Calibration) -> Scene:
-    """Remove whatever occludes the tag, as the operator's free hand would."""
-    occluders = find_tag_occluders(scene, shot.pose, (0.0, calibration.baseline_mm))
-    while occluders:
-        kept = tuple(m for i, m in enumerate(scene.meshes) if i not in occluders)
-        scene = replace(scene, meshes=kept)
-        occluders = find_tag_occluders(scene, shot.pose, (0.0, calibration.baseline_mm))
+def clear_tag_occluders(scene: Scene, pose: CameraPose, calibration: Calibration) -> Scene:
+    """Remove whatever hides the tag from a pose, as the operator's free hand would."""
+    while occluders := find_tag_occluders(scene, pose, (0.0, calibration.baseline_mm)):
+        kept = tuple(mesh for index, mesh in enumerate(scene.meshes) if index not in occluders)
+        on_spur = scene.spur_meshes - sum(index < scene.spur_meshes for index in occluders)
+        scene = replace(scene, meshes=kept, spur_meshes=on_spur)
     return scene
 
 

@@ -110,7 +110,7 @@ class SimulatedPass:
             path_deg = draw_oval_deg() * (1 if framed.plan.seed % 2 else -1, 1)
         # The operator holds the leaves aside to read the tag, and keeps holding them.
         start = _orbit(framed.shot.pose, scene, path_deg[0])
-        scene = clear_tag_occluders(scene, replace(framed.shot, pose=start), calibration)
+        scene = clear_tag_occluders(scene, start, calibration)
         rng = np.random.default_rng([framed.plan.seed, 10, round(day * 24)])
         phases_rad = rng.uniform(0, 2 * np.pi, (len(WANDER), 3)).astype(np.float32)
         shot = replace(framed.shot, sensor=replace(framed.shot.sensor, shake_px=0.0))

@@ -1,8 +1,7 @@
 """A loop around a cluster, as the video frames of a phone in daylight.
 
 Filming starts in front of the cluster, without a steady aim. The phone's stabilization and its
-rolling shutter warp each frame. In wind, the spur sways with its card, the card also swings and
-twists on its tie, and the leaves flutter, while the neighboring spurs stay where they are.
+rolling shutter warp each frame.
 """
 
 import math
@@ -13,12 +12,18 @@ import cv2
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from export.simulator.capture import AIM_FRACTION, Stance, orbit, sample_daylight
-from export.simulator.meshes import F32, Mesh, MeshPart
+from export.simulator.capture import (
+    AIM_FRACTION,
+    Stance,
+    clear_tag_occluders,
+    orbit,
+    sample_daylight,
+)
 from export.simulator.passes import LOOP_S, draw_oval_deg, follow_path_deg
 from export.simulator.plan import BlockPlan
-from export.simulator.render import CameraPose, Renderer, SceneLight, find_tag_occluders
+from export.simulator.render import CameraPose, Renderer, SceneLight
 from export.simulator.scene import Scene, build_scene
+from export.simulator.wind import Oscillation, apply_wind, draw_wind, make_rotation
 from fieldcam.types import Calibration, Floats, ImageU8
 
 FRAMES_PER_S = 24
@@ -28,28 +33,7 @@ RANGES_MM = (200.0, 300.0)
 REACHING = 0.08
 """The fraction by which the range varies during a loop."""
 WANDER_DEG, STABILIZED_DEG, STABILIZED_PX, READOUT_S = 1.5, 1.0, 40.0, 0.02
-SWAY_MM, SWAY_DEG, SWING_MM, TWIST_DEG, FLUTTER_DEG = 10.0, 5.0, 5.0, 20.0, 8.0
-"""The amplitudes of the wind: of the spur, of the card relative to it, and of a leaf."""
 SHARP_MARGIN_PX = 12
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Oscillation:
-    """Smooth random movements along K axes, each between -1 and 1."""
-
-    hertz: Floats
-    phases_rad: Floats
-    """Both are (2, K), for a main and a weaker component."""
-
-    @classmethod
-    def draw(cls, rng: np.random.Generator, axes: int, hertz: float) -> Self:
-        """Draw frequencies around `hertz`, and phases."""
-        frequencies = hertz * rng.uniform(0.6, 1.4, (2, axes)) * ((1.0,), (2.3,))
-        return cls(frequencies, rng.uniform(0, 2 * np.pi, (2, axes)))
-
-    def at(self, time_s: float) -> Floats:
-        """Return the (K,) positions."""
-        return np.array((0.8, 0.2)) @ np.sin(2 * np.pi * self.hertz * time_s + self.phases_rad)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -64,7 +48,6 @@ class PhoneLoop:
     hand: Oscillation
     """The three angles of the aim, the range, and the stabilization's angle and shift."""
     wind: Oscillation | None
-    """Three axes each for the spur's shift and turn and the card's, and then for every mesh."""
     lens_blur_px: float
     seed: int
 
@@ -89,8 +72,8 @@ class PhoneLoop:
         path_deg = draw_oval_deg() * (rng.choice((-1, 1)), 1)
         hand = Oscillation.draw(rng, 7, 0.4)
         lens_blur_px = rng.uniform(0.7, 1.3)
-        wind = Oscillation.draw(rng, 12 + 3 * len(scene.meshes), 0.9) if is_windy else None
-        scene = _hold_leaves_aside(scene, front)
+        wind = draw_wind(rng, scene) if is_windy else None
+        scene = clear_tag_occluders(scene, front, camera)
         return cls(scene, camera, front, light, path_deg, hand, wind, lens_blur_px, plan.seed + day)
 
     def compute_pose(self, time_s: float) -> CameraPose:
@@ -101,7 +84,7 @@ class PhoneLoop:
         circling = Rotation.from_euler("yx", (right_deg, up_deg), degrees=True).as_matrix()
         shift_mm = circling @ (self.front.translation_mm - pivot_mm)
         shift_mm += pivot_mm * (1 + REACHING * hand[3])
-        aiming = _make_rotation(WANDER_DEG * hand[:3])
+        aiming = make_rotation(WANDER_DEG * hand[:3])
         rotation = aiming @ circling @ self.front.rotation
         return CameraPose(rotation.astype(np.float32), (aiming @ shift_mm).astype(np.float32))
 
@@ -123,32 +106,11 @@ class PhoneLoop:
         warp[:, 2] -= slope * self.camera.cy_px
         return warp
 
-    def move_scene(self, time_s: float) -> Scene:
-        """Return the scene as the wind leaves it. Its tag's pose stays that of still air."""
-        scene = self.scene
-        if self.wind is None:
-            return scene
-        sway, turn, swing, twist, *flutters = self.wind.at(time_s).reshape(-1, 3)
-        spur = _make_rotation(SWAY_DEG * turn), (SWAY_MM * sway * (1, 0.5, 1)).astype(np.float32)
-        meshes = list(map(_flutter, scene.meshes, flutters))
-        card = next(k for k, mesh in enumerate(meshes) if mesh.part is MeshPart.TAG)
-        twisting = _make_rotation(TWIST_DEG * twist * (0.3, 1, 0.3))
-        shift_mm = SWING_MM * swing * (1, 0.3, 1)
-        shift_mm += scene.tag_center_mm - twisting @ scene.tag_center_mm
-        meshes[card] = meshes[card].transform(twisting, shift_mm.astype(np.float32))
-        for index in (*range(scene.spur_meshes), *range(card, len(meshes))):
-            meshes[index] = meshes[index].transform(*spur)
-        fruitlets = (
-            replace(each, center_mm=spur[0] @ each.center_mm + spur[1]) if each.in_target else each
-            for each in scene.fruitlets
-        )
-        return replace(scene, meshes=tuple(meshes), fruitlets=tuple(fruitlets))
-
     def render(self, time_s: float) -> ImageU8:
         """Return the (H, W, 3) frame, before it is compressed."""
         pose = self.compute_pose(time_s)
         light = self.light.turn(pose.rotation @ self.front.rotation.T)
-        renderer = Renderer(self.move_scene(time_s), pose, self.camera, light)
+        renderer = Renderer(apply_wind(self.scene, self.wind, time_s), pose, self.camera, light)
         radiance = renderer.view_fruit_sharply(SHARP_MARGIN_PX)
         brightness = 0.7 * float(light.sky.mean()) + (0.5 * light.sun.strength if light.sun else 0)
         linear = cv2.GaussianBlur(radiance, (7, 7), self.lens_blur_px)
@@ -163,30 +125,9 @@ class PhoneLoop:
 
     def locate_fruitlets_px(self, time_s: float) -> Floats:
         """Return the (N, 3) x, y and width in a frame of each of the scene's fruitlets."""
-        fruitlets = self.move_scene(time_s).fruitlets
+        fruitlets = apply_wind(self.scene, self.wind, time_s).fruitlets
         centers_mm = self.compute_pose(time_s).apply(np.array([e.center_mm for e in fruitlets]))
         warp = self.compute_warp(time_s)
         centers_px = self.camera.project(centers_mm) @ warp[:, :2].T + warp[:, 2]
         diameters_mm = np.array([each.diameter_mm for each in fruitlets])
         return np.column_stack([centers_px, diameters_mm * self.camera.focal_px / centers_mm[:, 2]])
-
-
-def _make_rotation(vector_deg: Floats) -> F32:
-    return np.asarray(Rotation.from_rotvec(vector_deg, degrees=True).as_matrix(), np.float32)
-
-
-def _flutter(mesh: Mesh, position: Floats) -> Mesh:
-    if mesh.part is not MeshPart.LEAF:
-        return mesh
-    turn = _make_rotation(FLUTTER_DEG * position)
-    foot_mm = mesh.vertices_mm[0]
-    return mesh.transform(turn, foot_mm - turn @ foot_mm)
-
-
-def _hold_leaves_aside(scene: Scene, front: CameraPose) -> Scene:
-    """Remove whatever hides the tag from the front, as the operator's free hand would."""
-    while occluders := find_tag_occluders(scene, front, (0.0,)):
-        kept = tuple(mesh for index, mesh in enumerate(scene.meshes) if index not in occluders)
-        on_spur = scene.spur_meshes - sum(index < scene.spur_meshes for index in occluders)
-        scene = replace(scene, meshes=kept, spur_meshes=on_spur)
-    return scene
