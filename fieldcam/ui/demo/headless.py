@@ -1,29 +1,25 @@
 """The demo without a screen: the same walk at full speed, and its sizes beside the true ones."""
 
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import closing
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import date, datetime
 from pathlib import Path
-from queue import SimpleQueue
 from shutil import rmtree
 
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
-from fieldcam.errors import AnalysisError, InputError
-from fieldcam.season.commands.state import WalkState
+from fieldcam.errors import InputError
 from fieldcam.season.commands.visit import OpenVisit, VisitState
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
 from fieldcam.types.fruitlet_lists import NextStep
-from fieldcam.types.state import AnalysisState
 from fieldcam.ui.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.ui.demo.truth import TrueFruitlet, load_truth
-from fieldcam.worker.submission import AnalysisFailed
-from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.headless import walk_to_end
+from fieldcam.workflows.walk.live_walk import WalkConfig
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,26 +82,11 @@ def write_season(path: Path, networks: Path) -> None:
 
 def _play(visit: OpenVisit, recorded: RecordedVisit, networks: Path) -> None:
     """Play a video until it has ended and all its views are analyzed."""
-    heard: SimpleQueue[messages.Message | None] = SimpleQueue()
-    playback = Playback(on_end=lambda: heard.put(None), is_real_time=False)
-    config = recorded.configure_walk(visit.store, networks, playback)
-    state: WalkState | None = None
-    with closing(config.start_walk(visit.store, visit.id, heard.put)) as walk:
-        walk.set_preview(True)
-        while (event := heard.get()) is not None or state is None or state.waiting:
-            match event:
-                case messages.Changed(changed) if changed.analysis.state is AnalysisState.STOPPED:
-                    raise AnalysisError(f"The analysis stopped. {changed.analysis.last_error}")
-                case messages.Changed(changed):
-                    state = changed
-                case (
-                    AnalysisFailed(error=error)
-                    | messages.CameraFailed(error)
-                    | messages.StorageFailed(error)
-                    | messages.TaskFailed(error)
-                    | messages.WalkCrashed(error)
-                ):
-                    raise error
+
+    def configure(on_end: Callable[[], None]) -> WalkConfig:
+        return recorded.configure_walk(visit.store, networks, Playback(on_end, is_real_time=False))
+
+    walk_to_end(visit.store, visit.id, configure)
 
 
 def _compare_scan(now: VisitState, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
