@@ -43,9 +43,10 @@ _PICKLE_PROTOCOL = 5
 """The default before Python 3.14 copies an array once more on each side."""
 _DEFAULT_VARIABLES = {"OPENBLAS_NUM_THREADS": "1"}
 """Our matrices are small, so the threads of BLAS would only spin on the networks' cores."""
-_MIN_PIPE_BYTES = 512
-_SAMPLE_S = 0.2
-"""How often to check whether a process that has not replied is waiting for a core."""
+_SAMPLES, _MAX_SAMPLE_S = 5, 2.0
+"""A process that has not replied is checked for starvation this often within its timeout, and at
+least at this interval. A check delays the other threads, so a usual request should need none.
+"""
 _MAX_SLOWDOWN = 50
 """However busy the computer is, a timeout ends after this many times its length."""
 _MAX_LOG_BYTES = 1 << 20
@@ -163,7 +164,7 @@ class Subprocess:
             )
         assert self._process.stdin and self._process.stdout  # Both are pipes.
         self._requests = self._process.stdin
-        system.enlarge_pipe(self._requests.fileno())
+        self._pipe_bytes = system.enlarge_pipe(self._requests.fileno())
         system.enlarge_pipe(self._process.stdout.fileno())
         self.watched_s = monotonic()
         """When a request last checked on the process, or else when that started."""
@@ -239,7 +240,7 @@ class Subprocess:
                 self._requests.write(data)
                 self._requests.flush()
 
-        if len(data) <= _MIN_PIPE_BYTES:
+        if len(data) <= self._pipe_bytes:  # The last request was answered, so the pipe is empty.
             write()
             return
         # A large message does not fit in the pipe, so a frozen process would block this forever.
@@ -255,7 +256,7 @@ class Subprocess:
             return bool(self._output) or self._wakeup.closing.is_set()
 
         before = None
-        step_s = min(left_s, _SAMPLE_S)
+        step_s = min(left_s / _SAMPLES, _MAX_SAMPLE_S)
         while left_s > 0:
             self.watched_s = monotonic()
             with self._wakeup.changed:

@@ -487,11 +487,13 @@ def _set_malloc_option(option: int, value: int) -> None:
             ctypes.CDLL(None).mallopt(option, value)
 
 
-def enlarge_pipe(descriptor: int) -> None:
-    """Let a pipe hold 1 MiB where the system allows it, so that a preview needs few writes."""
+def enlarge_pipe(descriptor: int) -> int:
+    """Let a pipe hold 1 MiB where the system allows it, and return the bytes that surely fit."""
     if sys.platform == "linux":
         with suppress(OSError):
-            fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, 1 << 20)
+            # A write that is split may leave a part of a page unused.
+            return fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, 1 << 20) - resource.getpagesize()
+    return 512  # POSIX promises no more.
 
 
 def release_memory() -> None:
