@@ -23,7 +23,9 @@ Value = int | float | bool | str
 Entry = dict[str, Any]
 """A feature as `fieldcam camera features --json` lists it. None means unknown."""
 TIMEOUT_S = 60.0
-"""The limit for one request, which is checked between its register accesses."""
+"""The limit for each step of a request, without the time in which the library waits for a core."""
+MAX_ACCESSES = 10_000
+"""A request that reads or writes more registers is in an endless loop."""
 POLLING_S = 0.01
 
 
@@ -116,15 +118,18 @@ class NodeMap:
 
     def _call(self, *request: object) -> Any:  # noqa: ANN401
         """Call a method of `Evaluator`, and serve its register accesses until it returns."""
-        ends_s = time.monotonic() + TIMEOUT_S
+        accesses = 0
         try:
-            kind, content = self._exchange(request, ends_s)
+            kind, content = self._exchange(request)
             while kind in ("read", "write"):
+                accesses += 1
+                if accesses > MAX_ACCESSES:
+                    raise _make_unresponsive_error()
                 try:
                     answer = getattr(self._registers, kind)(*content)
                 except FieldcamError as error:
                     answer = error
-                kind, content = self._exchange(answer, ends_s)
+                kind, content = self._exchange(answer)
         except BaseException:
             self.close()  # The subprocess may still be waiting in the middle of this request.
             raise
@@ -132,13 +137,17 @@ class NodeMap:
             raise content
         return content
 
-    def _exchange(self, message: object, ends_s: float) -> tuple[str, Any]:
+    def _exchange(self, message: object) -> tuple[str, Any]:
+        if self._process is None:
+            raise _make_unresponsive_error()
         try:
-            if self._process is None or (left_s := ends_s - time.monotonic()) <= 0:
-                raise TimeoutError
-            return cast(tuple[str, Any], pickle.loads(self._process.request(message, left_s)))
+            return cast(tuple[str, Any], pickle.loads(self._process.request(message, TIMEOUT_S)))
         except (SubprocessExitedError, ProtocolError, TimeoutError) as error:
-            raise CameraUnresponsiveError(
-                "The GenICam library crashed or took too long on the camera's feature file.",
-                "Reconnect the camera. If this happens again, update its firmware.",
-            ) from error
+            raise _make_unresponsive_error() from error
+
+
+def _make_unresponsive_error() -> CameraUnresponsiveError:
+    return CameraUnresponsiveError(
+        "The GenICam library crashed or took too long on the camera's feature file.",
+        "Reconnect the camera. If this happens again, update its firmware.",
+    )

@@ -1,8 +1,11 @@
 """Feature files with the faults and the odd names of real cameras."""
 
 from contextlib import closing
+from itertools import count
+from types import SimpleNamespace
 
 import pytest
+from support import genicam
 
 from fieldcam.camera.genapi import node_map
 from fieldcam.camera.genapi.feature_file import load_feature_file
@@ -80,3 +83,14 @@ def test_timeout_is_not_blamed_on_the_file(monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(node_map, "TIMEOUT_S", 0.0)
     with pytest.raises(CameraUnresponsiveError):
         open_nodes("")
+
+
+def test_request_is_limited_by_its_work_and_not_by_the_clock(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    features = genicam.node_map(genicam.register("Width", 0))
+    monkeypatch.setattr(node_map, "time", SimpleNamespace(monotonic=count(step=3600).__next__))
+    assert features.read("Width") == 0
+    monkeypatch.setattr(node_map, "MAX_ACCESSES", 0)
+    with pytest.raises(CameraUnresponsiveError):
+        features.read("Width")
