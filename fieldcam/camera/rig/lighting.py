@@ -43,14 +43,16 @@ class LightingSwitch:
             for name, value in self._to_daylight:
                 features.write(name, value)
         self.is_flash_on = False
-        self._set_exposure(exposure_us)
+        with suppress(*REFUSALS):  # Opening the rig has warned of such a camera.
+            self._set_exposure(exposure_us)
 
     def use_flash(self) -> None:
-        """Undo `use_daylight`."""
+        """Undo `use_daylight`, or raise one of the `REFUSALS`."""
         if self.is_flash_on:
             return
         rig = self._rig
         features = rig.leader.features
+        self._set_exposure(rig.settings.exposure_us)
         if self._to_flash is None:
             sync = plan_sync(rig.settings) if self.is_right_idle else []
             self._to_flash = adjust(features, [*plan_strobe(rig.settings), *sync]).changes
@@ -58,13 +60,11 @@ class LightingSwitch:
             for name, value in self._to_flash:
                 features.write(name, value)
         self.is_flash_on = True
-        self._set_exposure(rig.settings.exposure_us)
         for right in rig.cameras[1:]:
             right.discard_frames()  # Switching its line may have triggered it.
             rig.pairing.restart()  # Only the left camera has counted the previews.
 
     def _set_exposure(self, exposure_us: float) -> None:
         if exposure_us != self._exposure_us:
-            with suppress(*REFUSALS):  # Opening the rig has warned of such a camera.
-                self._rig.cameras[0].features.write("ExposureTime", exposure_us)
-                self._exposure_us = exposure_us
+            self._rig.cameras[0].features.write("ExposureTime", exposure_us)
+            self._exposure_us = exposure_us

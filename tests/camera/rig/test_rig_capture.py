@@ -18,7 +18,7 @@ from support.emulated_camera.models import BASLER_ACE, GENERIC, MODELS
 from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
 from support.emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
-from fieldcam.camera.genapi.node_map import NodeMap, Registers
+from fieldcam.camera.genapi.node_map import NodeMap, Registers, Value
 from fieldcam.camera.log import camera_log
 from fieldcam.camera.rig import cameras as rig_cameras
 from fieldcam.camera.rig.monitors import IdleTimer
@@ -36,6 +36,7 @@ from fieldcam.errors import (
     CameraUnresponsiveError,
     CaptureTimeoutError,
     DeviceError,
+    FeatureAccessError,
     FlashError,
     IncompleteFrameError,
     LatePhotoError,
@@ -533,6 +534,24 @@ def test_left_camera_gives_bright_previews_although_the_right_one_leads(bench: B
         assert seen is not None and seen.left.mean() > 50
         pair = rig.capture(DEADLINE_S)
     assert np.array_equal(pair.right[:, DISPARITY:], pair.left[:, :-DISPARITY])
+
+
+def test_photo_is_never_taken_with_the_previews_exposure(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write = NodeMap.write
+
+    def refuse_exposure(features: NodeMap, name: str, value: Value) -> None:
+        if name == "ExposureTime":
+            raise FeatureAccessError("ExposureTime is locked.")
+        write(features, name, value)
+
+    with bench.opened() as rig:
+        rig.preview(DEADLINE_S)
+        monkeypatch.setattr(NodeMap, "write", refuse_exposure)
+        with pytest.raises(FeatureAccessError):
+            rig.capture(DEADLINE_S)
+    assert bench.emulated.head.flashes == 0
 
 
 def test_only_a_lasting_stall_of_the_previews_is_an_error(bench: Bench) -> None:
