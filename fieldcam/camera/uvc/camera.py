@@ -85,8 +85,7 @@ class UvcCamera:
     def close(self) -> None:
         """Restore the camera's settings if it still responds, and end the subprocess."""
         with suppress(DeviceError, SubprocessExitedError, TimeoutError):
-            log.info("closing: %s", self._process.call(_read_status, timeout_s=CLOSE_TIMEOUT_S))
-            self._process.call(_close, timeout_s=CLOSE_TIMEOUT_S)
+            log.info("closed: %s", self._process.call(_close, timeout_s=CLOSE_TIMEOUT_S))
         self._process.close()
 
     def __enter__(self) -> Self:
@@ -159,6 +158,7 @@ def _check_connected() -> None:
     _streams[0].check_connected()
 
 
-def _close() -> None:
-    while _streams:
-        _streams.pop().close()
+def _close() -> StreamStatus:
+    stream = _streams.pop()
+    stream.close()
+    return stream.summarize()

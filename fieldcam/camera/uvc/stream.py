@@ -340,9 +340,8 @@ class Stream:
 
     def read_status(self) -> StreamStatus:
         """Return the counts of frames since the start, and the camera's controls."""
-        details = {"mode": self._mode.label, "exposure control": "the camera's own"}
-        if self._exposure is not None:
-            details["exposure control"] = f"fieldcam's, {self._exposure.refusals} writes refused"
+        status = self.summarize()
+        details = dict(status.details)
         for control in Control:
             if (limits := self._node.query_control(control)) is not None:
                 with suppress(OSError):
@@ -350,6 +349,13 @@ class Stream:
                         f"{self._node.read_control(control)} ({limits.minimum} to"
                         f" {limits.maximum}, default {limits.default})"
                     )
+        return replace(status, details=details)
+
+    def summarize(self) -> StreamStatus:
+        """Return the part of the status that needs no answer from the camera."""
+        details = {"mode": self._mode.label, "exposure control": "the camera's own"}
+        if self._exposure is not None:
+            details["exposure control"] = f"fieldcam's, {self._exposure.refusals} writes refused"
         with self._arrived:
             if lengths := [len(frame.buffer.content) for frame in self._frames]:
                 details["frame length"] = f"{min(lengths)} to {max(lengths)} bytes"
