@@ -44,8 +44,10 @@ MAX_TIMESTAMP_AGE_S = 60.0
 DEFAULT_FPS = 30
 """The rate for which frames are kept if a camera lists none."""
 MAX_BAD_FRAMES = 6
-SEAM_CHECK_S = 1.0
-"""How often the content of a preview is checked, which is slow. That of every photo is."""
+CONTENT_CHECK_S = 1.0
+"""How often a preview gets the slow check for shifts and tears. Every photo gets it."""
+SUSPECT_S = 3.0
+"""For this long after that check has refused a frame, every preview gets it too."""
 FRAME_TIMEOUT_S = 3
 TARGET_LEVEL, LEVEL_TOLERANCE = 110.0, 1.35
 """The mean gray level of the image center, and the factor by which it may be off."""
@@ -77,7 +79,7 @@ class Frame:
     timestamp_s: float
     """When it began, on the monotonic clock."""
     controls_s: float
-    """It shows the effect of the controls that were set before this time."""
+    """The latest time at which a change of the exposure would have affected this frame."""
 
     def decode(self) -> ImageU8 | None:
         """Return (H, W, 2) YUYV or, from a JPEG, (H, W, 3) RGB; or None if it is incomplete."""
@@ -141,6 +143,9 @@ class FrameChecker:
         self.checked = 0
         self.refused = Counter[Damage]()
         self.last_refusal: tuple[Frame, Damage] | None = None
+        self._intact_s = -math.inf
+        self._damaged_s = -math.inf
+        """The times of the last frames whose content passed and failed its check."""
 
     def decode(self, frame: Frame) -> DecodedFrame | None:
         """Decode a frame, or refuse it if it has not arrived whole."""
@@ -155,6 +160,11 @@ class FrameChecker:
             return DecodedFrame(frame, pixels)
         return None
 
+    def is_content_due(self, frame: Frame) -> bool:
+        """Return whether a preview needs `check_content`."""
+        is_suspect = frame.timestamp_s - self._damaged_s < SUSPECT_S
+        return is_suspect or frame.timestamp_s - self._intact_s > CONTENT_CHECK_S
+
     def check_content(self, decoded: DecodedFrame) -> bool:
         """Return whether all parts of a frame are in their places, and otherwise refuse it."""
         if decoded.frame.mode.fourcc == "YUYV" and is_shifted(decoded.pixels):
@@ -162,7 +172,9 @@ class FrameChecker:
         elif not self.allows_seams and has_seam(_to_gray(decoded.pixels)):
             self._refuse(decoded.frame, Damage.TORN)
         else:
+            self._intact_s = decoded.frame.timestamp_s
             return True
+        self._damaged_s = decoded.frame.timestamp_s
         return False
 
     def make_error(self, camera_name: str) -> IncompleteFrameError:
@@ -249,8 +261,6 @@ class Stream:
         self._mode = mode
         self._exposure: ExposureControl | None = None
         self.checker = FrameChecker()
-        self._intact_s = -math.inf
-        """The time of the last preview whose content was found to be intact."""
         kept = max(math.ceil(MAX_PHOTO_DELAY_S * (mode.fps or DEFAULT_FPS)), BURST_FRAMES)
         self._frames: deque[Frame] = deque(maxlen=kept)
         self._delivered = 0
@@ -289,10 +299,8 @@ class Stream:
         for frame in islice(reversed(self._wait_for_frames(after_s)), BURST_FRAMES):
             if (decoded := self.checker.decode(frame)) is None:
                 continue
-            if frame.timestamp_s - self._intact_s > SEAM_CHECK_S:
-                if not self.checker.check_content(decoded):
-                    continue
-                self._intact_s = frame.timestamp_s
+            if self.checker.is_content_due(frame) and not self.checker.check_content(decoded):
+                continue
             self._adjust_exposure(decoded)
             return decoded.make_preview()
         raise self.checker.make_error(self._device.name)
@@ -314,7 +322,6 @@ class Stream:
             for decoded in sorted(burst, key=DecodedFrame.measure_sharpness, reverse=True):
                 if self.checker.check_content(decoded):
                     return decoded.frame
-        self._intact_s = -math.inf  # The next photo must be chosen by an intact preview.
         raise self.checker.make_error(self._device.name)
 
     def capture(self, after_s: float) -> Frame:
