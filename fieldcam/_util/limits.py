@@ -56,6 +56,7 @@ TARBALL = FileLimits("calibration file", 512 * MIB, CalibrationError)
 """A calibration archive includes its source images."""
 RIG_FILE = FileLimits("stereo camera description", MIB)
 CAMERA_SETTINGS = FileLimits("camera settings file", MIB, CameraSettingsError)
+BUNDLED_FILE = FileLimits("settings or log file for a probe's bundle", 16 * MIB)
 FEATURES = FileLimits("feature file", 16 * MIB, FeatureFileError)
 """GenICam XML, compressed or not. The largest known file is 4 MiB."""
 IMAGE = FileLimits("image", 128 * MIB, ImageReadError)

@@ -58,10 +58,15 @@ class CameraFinder:
         device = None if self._serials else _find_uvc(settings, self._usb, self._uvc)
         if device is None:
             return self.open_rig()
+        return self.open_uvc(device)
+
+    def open_uvc(self, device: UvcDevice) -> UvcCamera:
+        """Open a given UVC camera. See `open` for the errors."""
+        if device.error is not None:
+            raise device.error
         self._uvc = device
-        return UvcCamera(
-            device, choose_calibrated_mode(device, self._data), settings.max_exposure_us
-        )
+        max_exposure_us = load_settings(self._data).max_exposure_us
+        return UvcCamera(device, choose_calibrated_mode(device, self._data), max_exposure_us)
 
     def open_rig(self) -> UsbStereoRig:
         """Open a USB3 Vision rig, ignoring UVC cameras. See `open` for the errors."""

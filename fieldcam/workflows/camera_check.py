@@ -3,7 +3,7 @@
 It streams as a walk does, while another process analyzes views, and then takes one photo.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
@@ -53,19 +53,22 @@ class CameraCheck:
     view_s: float | None = None
     """The time that the analysis of a view took meanwhile."""
     photo: GrabbedPair | None = None
-    """Its files no longer exist."""
+    """The measurements of the test photo, whose files were temporary."""
     images: dict[str, bytes] = field(default_factory=dict)
     """The content of those files, by name."""
     status: StreamStatus | None = None
     log: str = ""
 
 
-def check_camera(data: Path | None) -> CameraCheck:
-    """Try the camera that a walk in a data folder would use. Its errors are part of the result."""
+def check_camera(
+    data: Path | None, open_camera: Callable[[], UvcCamera | UsbStereoRig] | None = None
+) -> CameraCheck:
+    """Try a camera, by default that of a walk in a data folder. Errors are part of the result."""
+    open_camera = open_camera or CameraFinder(data).open
     check = CameraCheck()
     with TemporaryDirectory() as name:
         folder = Path(name)
-        with log.camera_log(folder), _recording_errors(check), CameraFinder(data).open() as camera:
+        with log.camera_log(folder), _recording_errors(check), open_camera() as camera:
             check.notes = camera.notes
             with _recording_errors(check):
                 _stream(camera, data, check)

@@ -13,7 +13,7 @@ from support.emulated_camera.models import BASLER_ACE
 from support.emulated_camera.plugged_bus import find_unsupported_reason
 from support.emulated_camera.shapes import Shape, make_emulated_rig
 from support.emulated_rig import SCENE, SMALL
-from support.emulated_uvc import MODULE, Camera, VideoBus
+from support.emulated_uvc import MODULE, Camera, Format, VideoBus
 from support.prerequisites import skip_unless_required
 
 from fieldcam.ui.cli import doctor, main
@@ -70,3 +70,15 @@ def test_computer_must_keep_up_with_previews_and_views(
 ) -> None:
     (check,) = judge_camera(CameraCheck(previews_per_s=previews_per_s, view_s=view_s))
     assert (check.health is Health.GOOD) == keeps_up
+
+
+@pytest.mark.integration
+def test_probe_tries_the_camera_that_is_named() -> None:
+    if reason := find_unsupported_reason():
+        skip_unless_required(reason)
+    with VideoBus() as bus:
+        bus.plug(Camera(MODULE[2:3], serial="FIRST123"))
+        bus.plug(Camera((Format(b"MJPG", 640, 240, 60),), serial="SECOND456"))
+        command = sys.executable, "-m", "fieldcam", "camera", "probe", "--json", "--serial"
+        output = subprocess.check_output([*command, "SECOND456"], env=bus.environment)
+    assert "640" in json.loads(output)["controls"]["mode"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from fieldcam._util.command_line import Json, Switch
@@ -46,6 +47,7 @@ def probe(
 
 def _read_own_files(data: Path | None) -> dict[str, bytes]:
     """Return the camera's settings and its log of earlier walks, by their names in the bundle."""
+    from fieldcam._util.limits import BUNDLED_FILE, read_untrusted
     from fieldcam.camera import log
     from fieldcam.camera.rig.settings import settings_paths
 
@@ -54,14 +56,14 @@ def _read_own_files(data: Path | None) -> dict[str, bytes]:
         paths.append(("walks.log", data / "logs" / log.FILE_NAME))
     files: dict[str, bytes] = {}
     for name, path in paths:
-        with suppress(OSError):
-            if path.is_file():
-                files.setdefault(name, path.read_bytes())
+        with suppress(InputError):
+            files.setdefault(name, read_untrusted(path, BUNDLED_FILE))
     return files
 
 
 def _probe_all(serial: str | None, data: Path | None) -> Findings:
     """Query the cameras with this serial number, or all for None, and survey the USB bus."""
+    from fieldcam.camera.discovery import CameraFinder
     from fieldcam.camera.usb3vision.devices import get_cache_folder
     from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera, survey_bus
     from fieldcam.camera.uvc.devices import list_devices
@@ -74,5 +76,12 @@ def _probe_all(serial: str | None, data: Path | None) -> Findings:
             narrate(f"Querying the camera on USB port {camera.port}.")
             reports.append(probe_camera(camera, get_cache_folder()))
     survey = survey_bus()
-    narrate("Trying the camera that a walk would use. Any flash fires once.")
-    return Findings(survey, tuple(reports), uvc, check_camera(data))
+    finder = CameraFinder(data)
+    narrate("Trying the camera. Any flash fires once.")
+    if serial is None:
+        trial = check_camera(data)
+    elif uvc:
+        trial = check_camera(data, partial(finder.open_uvc, uvc[0]))
+    else:
+        trial = check_camera(data, finder.open_rig)
+    return Findings(survey, tuple(reports), uvc, trial)
