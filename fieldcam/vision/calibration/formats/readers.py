@@ -14,7 +14,6 @@ import numpy as np
 from fieldcam.errors import CalibrationError
 from fieldcam.types import Calibration
 from fieldcam.vision.calibration.formats.document import (
-    CALIBRATION_NAMES,
     SUPPORTED_FORMATS,
     SWAPPED,
     Array,
@@ -214,10 +213,6 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
 
     `size_px` is the (width, height) to use if the file lacks it, as OpenCV's files do.
     """
-    if (own := path / CALIBRATION_NAMES[0]).is_file():
-        with suppress(CalibrationError):  # A file of that name may be another program's.
-            if read_document(own).has(SWAPPED):  # The other formats cannot say this.
-                path = own
     documents = open_documents(path, size_px)
     if INTRINSICS in documents and EXTRINSICS in documents:
         lenses = documents[INTRINSICS]

@@ -11,6 +11,7 @@ checked along the way, so an alias bomb is rejected before it is built and a fil
 import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -25,7 +26,12 @@ from fieldcam._util.limits import (
     open_untrusted,
 )
 from fieldcam.errors import CalibrationError
-from fieldcam.vision.calibration.formats.document import SUPPORTED_FORMATS, CalibrationDocument
+from fieldcam.vision.calibration.formats.document import (
+    CALIBRATION_NAMES,
+    SUPPORTED_FORMATS,
+    SWAPPED,
+    CalibrationDocument,
+)
 from fieldcam.vision.calibration.formats.factory import ZED_SECTION, convert_factory, parse_zed
 from fieldcam.vision.calibration.formats.lenses import convert_kalibr, is_kalibr
 from fieldcam.vision.calibration.formats.tarball import STEMS, SUFFIXES, read_tarball
@@ -263,6 +269,10 @@ def open_documents(path: Path, size_px: tuple[int, int] | None = None) -> Docume
     A factory calibration is read for images of `size_px`, by default its usual resolution.
     """
     if path.is_dir():
+        own = path / CALIBRATION_NAMES[0]
+        with suppress(CalibrationError):  # A file of that name may be another program's.
+            if own.is_file() and read_document(own).has(SWAPPED):  # No other format says this.
+                return open_documents(own)
         return _parse_files(path, _read_folder(path))
     content = _read_prefix(path)
     if content.startswith(TAR_STARTS) or content[TAR_MAGIC_AT:].startswith(b"ustar"):
