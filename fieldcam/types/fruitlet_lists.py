@@ -237,7 +237,10 @@ class FruitletList:
     """A number that none of the cluster's fruitlets has had on any visit."""
 
     def build_expectation(self, tag_id: int | None, is_followed: bool) -> Expectation:
-        """Return what its views know about the next, which may follow them within a pass."""
+        """Return where to search the scan's next view.
+
+        The cluster's last position counts only if the preview has followed it since.
+        """
         place_mm = self.place_mm if is_followed else None
         return Expectation(
             tag_id, cluster_mm=self.cluster_mm, is_followed=is_followed, place_mm=place_mm

@@ -36,7 +36,7 @@ HISTORY_FRAMES = 56
 """Seven seconds of frames. A result that is older than these gets no rings."""
 MAX_OFFSET_S = 0.2
 """A view that is farther in time from every frame gets no rings."""
-FRUIT_PX = 12
+MATCHED_WIDTH_PX = 12
 """Frames are reduced until a fruit is this wide. The search grows with its fourth power."""
 TEMPLATE_SCALE = 0.9
 """A template covers this much of its fruit's width, because the background changes in a loop."""
@@ -158,7 +158,7 @@ class _Body:
         sizes_mm = [fruitlet.diameter_mm or TYPICAL_DIAMETER_MM for fruitlet in self._fruitlets]
         self._widths_px = px_per_mm * np.array(sizes_mm)
         # Templates are matched in frames that are smaller than the full image by this factor.
-        self._step = max(float(np.median(self._widths_px)) / FRUIT_PX, frame.step)
+        self._step = max(float(np.median(self._widths_px)) / MATCHED_WIDTH_PX, frame.step)
         image = self._reduce(frame)
         self._templates = {
             index: self._cut_template(image, index, center_px)

@@ -14,7 +14,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fieldcam.camera.autocapture.orbit import Aim, ExtraView, Orbit, ViewSelector
+from fieldcam.camera.autocapture.orbit import SUSPENDED_S, Aim, ExtraView, Orbit, ViewSelector
+from fieldcam.camera.interface import PREVIEW_INTERVAL_S
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
@@ -26,8 +27,8 @@ MAX_PASSES, MAX_FAILURES = 2, 2
 """The complete passes of one stay, and the failed photos in a row, before the operator must ask."""
 SLOW_SAVE_S = 1.0
 """If a photo is not saved after this long, the operator is asked to wait."""
-MAX_MISSED_PREVIEWS = 40
-"""After this many previews without a frame, about 5 s, the camera may point anywhere."""
+MAX_MISSED_PREVIEWS = round(SUSPENDED_S / PREVIEW_INTERVAL_S)
+"""After this many previews without a frame, the camera may point anywhere."""
 
 
 class PhotoRole(Enum):
@@ -378,7 +379,10 @@ class CaptureMachine:
             self._end_pass()
 
     def release_photo(self) -> None:
-        """Forget the photo in flight. By itself, this is the outcome of one that came too late."""
+        """Allow the next photo, without counting the one in flight as saved or as failed.
+
+        A caller does this for a photo that was too late to be taken.
+        """
         if self._photo_pass is not None and self._photo_pass is not self._pass:
             self._report_end(self._photo_pass)
         self.in_flight = None

@@ -41,7 +41,7 @@ UNLIT_LEVEL = 12.0
 """The mean gray level below which an image may not have been lit by the flash."""
 FLASH_GAIN = 1.5
 """An image this many times brighter than daylight alone was lit by the flash."""
-MAX_SIDE_RATIO = 3.0
+UNLIT_RATIO = 3.0
 """Two images that the same flash has lit differ by less in their mean gray levels."""
 PREVIEW_TARGET_LEVEL = 90.0
 """The target mean gray level of previews."""
@@ -54,7 +54,7 @@ POWER_LOST_S = 0.25
 The margin allows `SLICE_S` for the other camera to give up, plus delays on a busy machine.
 """
 MAX_CAMERAS = 2
-MAX_MISSED_PREVIEWS = 2
+MAX_PREVIEW_TIMEOUTS = 2
 """This many previews in a row may time out before the camera counts as lost."""
 log = logging.getLogger(__name__)
 
@@ -371,7 +371,7 @@ class UsbStereoRig:
                     ((frame,),) = acquire_frames(rig, [left], self._pool, deadline_s)
         except CaptureTimeoutError:
             self._aiming.missed += 1
-            if self._aiming.missed > MAX_MISSED_PREVIEWS:
+            if self._aiming.missed > MAX_PREVIEW_TIMEOUTS:
                 raise
             return None
         self._aiming.missed = 0
@@ -418,7 +418,7 @@ class UsbStereoRig:
                 " `strobe_line` and `strobe_inverted` in camera.toml.",
             )
         left, right = means
-        if max(means) > MAX_SIDE_RATIO * min(means):
+        if max(means) > UNLIT_RATIO * min(means):
             other_edge = "falling" if self._settings.follower_edge == "rising" else "rising"
             remedy = f'set `follower_edge = "{other_edge}"`'
             if len(set(self.serials)) == 1:

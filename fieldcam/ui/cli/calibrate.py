@@ -45,8 +45,8 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
         # Created only now, so that a missing camera leaves no empty folder.
         _create_folder(folder)
         narrate(
-            f"Saving images to {folder}. Press Ctrl+C to stop. To use them then, run this"
-            " command again without --camera."
+            f"Saving images to {folder}. Press Ctrl+C to stop. To calibrate from the saved"
+            " images later, run this command again without --camera."
         )
         capture = BoardCapture(camera, folder, board, enough)
         if is_terminal():

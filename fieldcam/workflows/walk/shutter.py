@@ -113,7 +113,7 @@ class Shutter:
         self._reported: set[str] = set()
         """The error messages since the camera last worked, to recognize a repeat."""
         self._was_unplugged = False
-        """Whether the camera was last lost in that way, so that its absence is no news."""
+        """Whether an unplugging was reported, so that failing to reopen needs no other report."""
         self._missed = ""
         """Why a capture was lost with the camera, to report when that is back. Empty if none."""
         self._interval_s: float | None = None
