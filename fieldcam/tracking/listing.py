@@ -101,16 +101,18 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     are_all_interrupted = bool(used_ids) and scan.interrupted_views.issuperset(used_ids)
     visits = (visit for track in tracking.tracks for visit in track.visits.items())
     photographed_days = [seen_on for seen_on, visit in visits if seen_on < day and visit.refs]
-    unlisted = _find_unlisted(scan, rows, _find_center_mm(reconstruction, positions))
+    center_mm = _find_center_mm(reconstruction, positions)
+    unlisted = _find_unlisted(scan, rows, center_mm)
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
     is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
-    cluster_mm = None if is_next_view_wide else _locate_cluster_by_tag(reconstruction, positions)
-    center_mm = None if cluster_mm is None else _find_center_mm(reconstruction, positions)
+    cluster_mm = None
+    if positions and not is_next_view_wide:
+        cluster_mm = _to_tag_frame(center_mm, reconstruction.tag)
     listed = FruitletList(
         fruitlets=tuple(rows),
         used=used_ids,
         cluster_mm=cluster_mm,
-        place_mm=_locate_in_last_view(center_mm, reconstruction),
+        place_mm=None if cluster_mm is None else _locate_in_last_view(center_mm, reconstruction),
         source=scan.source,
         ambiguity=ambiguity,
         outcome=outcome,
@@ -517,17 +519,10 @@ def _choose_move(
     return max(scores_deg, key=lambda move: scores_deg[move])
 
 
-def _locate_cluster_by_tag(
-    reconstruction: Reconstruction, positions: Sequence[PositionEstimate]
-) -> tuple[float, float, float] | None:
-    """Return the cluster's center in the tag's frame, or None without a tag pose or a fruitlet."""
-    if not positions or reconstruction.tag is None or reconstruction.tag.rotation is None:
+def _to_tag_frame(point_mm: F64, tag: TagPose | None) -> tuple[float, float, float] | None:
+    """Map a (3,) point to a tag's frame, to 0.1 mm, or return None without a tag's pose."""
+    if tag is None or tag.rotation is None:
         return None
-    return _to_tag_frame(_find_center_mm(reconstruction, positions), reconstruction.tag)
-
-
-def _to_tag_frame(point_mm: F64, tag: TagPose) -> tuple[float, float, float]:
-    """Map a (3,) point from the frame in which a tag's pose is given to the tag's, to 0.1 mm."""
     offset_mm = point_mm - np.array(tag.translation_mm)
     x, y, z = (offset_mm @ np.array(tag.rotation)).round(1).tolist()
     return x, y, z

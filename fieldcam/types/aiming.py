@@ -163,16 +163,15 @@ class PreviewResult:
     @property
     def aimed(self) -> TagPose | None:
         """The tag that the camera points at, or None if there is none or it is in view twice."""
-        offsets_mm = {tag: self.measure_offset_mm(tag) for tag in self.tags}
-        nearest = min(offsets_mm, key=offsets_mm.__getitem__, default=None)
-        if nearest is None or offsets_mm[nearest] > AIM_MM:
+        nearest = self.central_tag
+        if nearest is None or self.measure_offset_mm(nearest) > AIM_MM:
             return None
         return nearest if sum(tag.id == nearest.id for tag in self.tags) == 1 else None
 
     @property
     def central_tag(self) -> TagPose | None:
         """The tag with a pose that is nearest to the image's center line, however far that is."""
-        posed = (tag for tag in self.tags if tag.rotation is not None)
+        posed = (tag for tag in self.tags if tag.translation_mm is not None)
         return min(posed, key=self.measure_offset_mm, default=None)
 
     def build_gauge(self) -> RangeGauge | None:

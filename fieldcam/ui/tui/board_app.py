@@ -158,11 +158,13 @@ class BoardApp(BaseApp[None]):
                     examining = pool.submit(capture.examine, pair, before)
                 if self._wants_frame.is_set():
                     self._wants_frame.clear()
-                    images = {} if pair is None else {"left": pair.left, "right": pair.right}
-                    sketches = {side: self._sketch(side, image) for side, image in images.items()}
-                    self.post_message(self.Captured(sketches))
+                    self.post_message(self.Captured({} if pair is None else self._sketch(pair)))
             examining.result()
 
-    def _sketch(self, side: str, image: ImageU8) -> LensSketch:
-        cells = tuple(cell for cell in self._capture.missing_cells if cell.side == side)
-        return LensSketch(image, cells, self._capture.measure_focus(image))
+    def _sketch(self, pair: BoardPair) -> dict[str, LensSketch]:
+        missing = self._capture.missing_cells
+        sketches = {}
+        for side, image in ("left", pair.left), ("right", pair.right):
+            cells = tuple(cell for cell in missing if cell.side == side)
+            sketches[side] = LensSketch(image, cells, self._capture.measure_focus(image))
+        return sketches
