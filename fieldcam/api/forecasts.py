@@ -203,7 +203,7 @@ class Calipers:
             fruit = fruit or round(check_load(density) * area_cm2)
         plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2)
         sprays = [SprayRecord(day) for day in check_days("sprayed", sprayed)]
-        table = self._table.confirm() if ignore_unread else self._table
+        table = self._table.ignore_unread() if ignore_unread else self._table
         between = check_interval(start, end)
         assumptions = check_assumptions(answers, baseline, table.assumptions)
         report = compute_growth_report(
@@ -266,4 +266,4 @@ def read_calipers(
             f"The file has no {' and no '.join(table.unused_roles)}.",
             "Name each part as it is listed, or leave out its role.",
         )
-    return Calipers(table.confirm() if ignore_unread else table)
+    return Calipers(table.ignore_unread() if ignore_unread else table)

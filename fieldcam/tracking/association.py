@@ -85,7 +85,7 @@ def match_visit(
     tag: TagPose | None,
     reconstruction: Reconstruction,
     days: int,
-    confirmed: Mapping[int, int | None],
+    stated: Mapping[int, int | None],
     hidden_count: int = 0,
 ) -> VisitMatching:
     """Match the tracks' predictions to a reconstruction's landmarks.
@@ -95,7 +95,7 @@ def match_visit(
         tag: The tag in the frame of their positions.
         reconstruction: Today's reconstruction.
         days: The time since the reconstruction in which they were placed.
-        confirmed: The operator's matches, from a landmark's index to a prediction's index. None
+        stated: The operator's matches, from a landmark's index to a prediction's index. None
             means that the landmark is a new fruitlet, which must not be matched.
         hidden_count: The fruitlets that were on the tree, but that no view has shown yet. Each may
             be any of the landmarks, so it competes with the predictions.
@@ -122,9 +122,9 @@ def match_visit(
         [landmark.embeddings for landmark in landmarks],
         [landmark.embeddings for landmark in reconstruction.target],
     )
-    # A confirmed match rules out all other matches of its landmark (column) and its prediction
+    # A stated match rules out all other matches of its landmark (column) and its prediction
     # (row).
-    for column, row in confirmed.items():
+    for column, row in stated.items():
         log_odds[:, column] = -np.inf
         if row is not None:
             log_odds[row] = -np.inf
@@ -136,7 +136,7 @@ def match_visit(
     matching = match_points(before, now, log_odds, motion)
     if hidden_count:
         # A density would let a few hidden fruitlets explain all the fruit of another cluster.
-        same_cluster = match_visit(predicted, tag, reconstruction, days, confirmed).same_cluster
+        same_cluster = match_visit(predicted, tag, reconstruction, days, stated).same_cluster
     else:
         same_cluster = _compute_same_cluster_probability(matching, predicted, reconstruction)
     return VisitMatching(matching.probabilities, matching.pose, same_cluster)

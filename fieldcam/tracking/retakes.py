@@ -37,7 +37,7 @@ def match_discarded_pass(
         )
         for landmark in before.target
     ]
-    matching = match_visit(predicted, before.tag, now, days=0, confirmed={})
+    matching = match_visit(predicted, before.tag, now, days=0, stated={})
     followed = {}
     for landmark, probabilities in zip(before.target, matching.probabilities, strict=True):
         if matching.same_cluster * probabilities.max() >= MIN_MATCH_CONFIDENCE:

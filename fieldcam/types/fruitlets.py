@@ -120,7 +120,7 @@ class TableCells:
     impossible: tuple[str, ...] = ()
     """The cells that count as not measured, because no fruitlet has such a size."""
     readings: tuple[BlockRecord, ...] = ()
-    """What the table would give if content mattered that was neither understood nor confirmed."""
+    """What the table would give if content mattered that was neither understood nor dismissed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Plausible ranges for numbers that are entered by hand.
 
 A value outside its range is possible, but more likely a typo or the wrong unit. The app asks
-for confirmation and the command line prints a warning. Some quantities also have wider limits,
+for approval and the command line prints a warning. Some quantities also have wider limits,
 beyond which a value is rejected.
 """
 

@@ -49,7 +49,7 @@ DRIFT_ROWS_PX, BAD_DRIFT_ROWS_PX = 1.2, 2.0
 BAD_DRIFT_SIZE = 0.03
 """The size error above which, like `BAD_DRIFT_ROWS_PX`, a result is unreliable.
 
-Above `DRIFT_ROWS_PX` or `DRIFT_SIZE`, it only needs confirmation.
+Above `DRIFT_ROWS_PX` or `DRIFT_SIZE`, it only needs approval.
 """
 MOVED_SIZE = 0.015
 """Together with a row offset, this size error means that the rig moved between the two images."""
@@ -91,8 +91,8 @@ def retake(code: ReasonCode, text: str) -> Finding:
     return Status.RETAKE, Reason(code, text)
 
 
-def confirm(code: ReasonCode, text: str) -> Finding:
-    """Return a finding that the operator must confirm."""
+def warn(code: ReasonCode, text: str) -> Finding:
+    """Return a finding that gives the verdict CONFIRM."""
     return Status.CONFIRM, Reason(code, text)
 
 
@@ -213,7 +213,7 @@ def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Iterator[F
     elif rows_px > BAD_DRIFT_ROWS_PX or size > BAD_DRIFT_SIZE:
         yield retake(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
     elif rows_px > DRIFT_ROWS_PX or size > DRIFT_SIZE:
-        yield confirm(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
+        yield warn(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
 
 
 def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
@@ -247,7 +247,7 @@ def _judge_stereo_by_patches(evidence: PhotoEvidence) -> Iterator[Finding]:
         nearer = matches.has_vertical_parallax
         yield MISPAIRED if nearer else retake(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
     elif abs(matches.rows_px) > DRIFT_ROWS_PX:
-        yield confirm(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+        yield warn(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
 
 
 def judge_pairing(matches: PatchMatches) -> Finding | None:
@@ -263,10 +263,10 @@ def judge_pairing(matches: PatchMatches) -> Finding | None:
     return SWAPPED if matches.swapped_fraction > SWAPPED_FRACTION else None
 
 
-OTHER_CAMERA = confirm(
+OTHER_CAMERA = warn(
     ReasonCode.OTHER_CAMERA, "The calibration is for another camera. Run `fieldcam calibrate`."
 )
-ALREADY_RECTIFIED = confirm(
+ALREADY_RECTIFIED = warn(
     ReasonCode.ALREADY_RECTIFIED,
     "The images look rectified already and were used as they are. This calibration is for raw"
     " frames, so record those, or use the calibration of the rectified images.",
@@ -377,7 +377,7 @@ def _judge_tag(evidence: PhotoEvidence, degraded: bool) -> Iterator[Finding]:
         yield retake(ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}.")
     ids = [t.id for t in evidence.tags_seen]
     if ids.count(tag.id) > 1 or (expected is None and len(set(ids)) > 1):
-        yield confirm(
+        yield warn(
             ReasonCode.SEVERAL_TAGS, f"Several tags are in view. Is tag {tag.id} the right one?"
         )
     if tag.range_mm is not None:

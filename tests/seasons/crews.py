@@ -110,8 +110,8 @@ class Crew:
         known = len(walk.events)
         walk.send(request)
         for event in walk.events[known:]:
-            if isinstance(event, messages.ConfirmationRequested):
-                event.confirm()
+            if isinstance(event, messages.ApprovalRequested):
+                event.approve()
                 walk.settle()
         for event in walk.events[known:]:
             assert not isinstance(event, messages.Refused), f"{request}: {event.message}"

@@ -229,7 +229,7 @@ def finish_calipers(case: Case) -> Checked:
 
 def fill_sheet(case: Case) -> Checked:
     """Enter all rows but the chosen one beforehand, so that its size makes the sheet whole."""
-    case.visit.is_confirmed = True
+    case.visit.is_approved = True
     for row in case.old_list.fruitlets:
         if row is not case.row and case.visit.now.tag_id == case.tag_id:
             case.visit.store.transact(calipers.enter_caliper, case.visit, 10.0, row.number)

@@ -80,7 +80,7 @@ def on_list(
 
 
 CONFIRM = on_list(confirm_list, True)
-"""The current list is confirmed at the tree."""
+"""The current list is approved at the tree."""
 
 
 def one_more(diameter_mm: float | None = None) -> Request:
@@ -117,10 +117,10 @@ def keep_hidden(visit: OpenVisit, pick: Pick) -> CommandOutcome:
     return add_hidden(visit, ShownList(pick.tag_id, pick.day, listed), pick.number)
 
 
-def apply(visit: OpenVisit, request: Request, confirmed: bool = False) -> str:
+def apply(visit: OpenVisit, request: Request, is_approved: bool = False) -> str:
     """Run a command without a walk's threads, and return its message."""
     command, *arguments = request.arguments
-    visit.is_confirmed = confirmed
+    visit.is_approved = is_approved
     outcome: str | CommandOutcome = visit.store.transact(command, visit, *arguments)
     return outcome if isinstance(outcome, str) else outcome.message
 

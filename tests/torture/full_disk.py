@@ -20,7 +20,7 @@ from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import (
-    ConfirmationRequested,
+    ApprovalRequested,
     Done,
     Message,
     Refused,
@@ -34,7 +34,7 @@ PATIENCE_S = 60.0
 STEPS = 40
 """Captures and decisions per round. The disk is full long before the last one."""
 ROOM_BYTES = (40_000, 1_500_000)
-OUTCOMES = (Saved, Done, ConfirmationRequested, Refused, StorageFailed)
+OUTCOMES = (Saved, Done, ApprovalRequested, Refused, StorageFailed)
 
 
 @dataclass(slots=True)

@@ -2,7 +2,7 @@
 
 A command takes the `OpenVisit` and its own arguments, and returns a status message or a
 `CommandOutcome`. A screen runs it with `walk.do(command, *arguments)`, in one transaction. If it
-raises CommandRefusedError or ConfirmationRequiredError, nothing is written.
+raises CommandRefusedError or ApprovalRequiredError, nothing is written.
 
 Read `visit.py` first, and then `checks.py`.
 """

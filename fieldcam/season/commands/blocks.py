@@ -8,7 +8,7 @@ from pathlib import Path
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
-from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.folder import LOG_NAME
@@ -21,7 +21,9 @@ MAX_TAG_SIZE_ERROR = 0.1
 MAX_LISTED_TREES = 6
 
 
-def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool = False) -> str:
+def import_route(
+    store: Store, block: EntryId, route: PlannedRoute, is_approved: bool = False
+) -> str:
     """Store a route and remove the block's trees and tags that are not on it.
 
     Tags that were measured stay in the block, and so do their trees. The bloom count and girth of a
@@ -32,23 +34,23 @@ def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
         store: The open data folder.
         block: The block that the route belongs to.
         route: The tags and their trees, in walking order.
-        confirmed: Whether to remove trees that have their own bloom count or girth.
+        is_approved: Whether to remove trees that have their own bloom count or girth.
 
     Returns:
         A summary for the user.
 
     Raises:
-        SetupConfirmationError: If such trees would be removed and `confirmed` is false.
+        SetupApprovalError: If such trees would be removed and `is_approved` is false.
     """
-    return store.transact(_write_route, store, block, route, confirmed)
+    return store.transact(_write_route, store, block, route, is_approved)
 
 
-def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
+def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved: bool) -> str:
     """Replace a block's trees and tags with those of `route`, and return a summary.
 
     This runs inside the transaction of `import_route`. Tags that the route does not list are
     removed unless they were measured, and so are trees unless they have such a tag. Removing a tree
-    that has settings of its own raises SetupConfirmationError unless it is `confirmed`.
+    that has settings of its own raises SetupApprovalError unless it is `is_approved`.
     """
     season = store.load_season(block)
     label_of_tag = {stop.tag_id: normalize_name(stop.tree) for stop in route.stops}
@@ -61,11 +63,11 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     ]
     successors = _match_renamed_trees(removed, new_trees, season.tree_of, label_of_tag)
     effects = _describe_effect_on_settings(season, removed, successors)
-    if effects and not confirmed:
+    if effects and not is_approved:
         warning = f"This route replaces {_format_trees(removed)}."
-        raise SetupConfirmationError(
+        raise SetupApprovalError(
             " ".join([warning, *effects]),
-            partial(import_route, store, block, route, confirmed=True),
+            partial(import_route, store, block, route, is_approved=True),
         )
 
     dropped_tags = [

@@ -54,7 +54,7 @@ def enter_caliper(
     row = rows[number]
     # A reading of closed calipers for a known fruitlet is offered as a drop.
     if not isinstance(value, Answer) and abs(value) < CLOSED_MM and row.is_known:
-        visit.confirm(f"The size is 0. Has fruitlet {number} dropped?")
+        visit.require_approval(f"The size is 0. Has fruitlet {number} dropped?")
         value = Answer.FALLEN
 
     scan = now.season.get_scan(sheet.tag_id, now.day)
@@ -96,7 +96,7 @@ def open_cluster(visit: OpenVisit, tag_id: int) -> str:
     check_tag_id(tag_id)
     if now.route.find_stop(tag_id) is None:
         if now.route.planned:
-            visit.confirm(f"Tag {tag_id} is not on this route. Add it?")
+            visit.require_approval(f"Tag {tag_id} is not on this route. Add it?")
         visit.store.append(events.TagAssigned(now.season.block.id, tag_id, now.tree_for_new_tag))
     return go_to(visit, tag_id)
 
@@ -106,7 +106,7 @@ def _open_typed_tag(visit: OpenVisit, tag_id: int) -> str:
     now = visit.now
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.tree != now.location.tree:
-        visit.confirm(
+        visit.require_approval(
             f"Tag {stop.tag_id} is on tree {stop.tree}. Each cluster in the block needs its own"
             " number. Go to that cluster?"
         )
@@ -137,9 +137,9 @@ def _plan_missing(
 def _plan_size(
     visit: OpenVisit, tag_id: int, row: CaliperRow, diameter_mm: float
 ) -> tuple[events.RowEvent, str]:
-    """Return the event and the message for a caliper size. A likely mistake needs confirmation."""
+    """Return the event and the message for a caliper size. A likely mistake needs approval."""
     check_diameter(diameter_mm)
-    visit.confirm(_question_size(row, diameter_mm, visit.now.day))
+    visit.require_approval(_question_size(row, diameter_mm, visit.now.day))
     event = events.Calipered(
         visit.id, tag_id, number=row.number, diameter_mm=diameter_mm, overrides=True
     )

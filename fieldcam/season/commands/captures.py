@@ -64,7 +64,7 @@ def start_again(visit: OpenVisit) -> CommandOutcome:
     if not amounts:
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
     discarded = " and ".join(amounts)
-    visit.confirm(f"Discard today's {discarded} of {name}?")
+    visit.require_approval(f"Discard today's {discarded} of {name}?")
     visit.store.append(events.Restarted(visit.id, tag_id), *exclude_passes(visit, scan.captures))
     return CommandOutcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
 
@@ -72,7 +72,7 @@ def start_again(visit: OpenVisit) -> CommandOutcome:
 def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     """Assign the latest pass or single photo to another tag, and move to that cluster.
 
-    A tag that is already done, or is not on a planned route, needs confirmation. Corrections that
+    A tag that is already done, or is not on a planned route, needs approval. Corrections that
     were entered under the wrong tag since those photos are retracted.
     """
     last = visit.require_capture()
@@ -95,9 +95,9 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
             voided = _void_count_since(visit, scan, captures[0])
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.state.is_known and last.tag_id != tag_id:
-        visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
+        visit.require_approval(f"Tag {tag_id} is already done. Is this another photo of it?")
     if stop is None and now.route.planned:
-        visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
+        visit.require_approval(f"Tag {tag_id} is not on this route. Add it to this tree?")
 
     keys = tuple(capture.id for capture in captures)
     visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided)

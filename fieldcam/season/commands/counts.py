@@ -19,7 +19,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     """Record how many fruitlets a scanned cluster has on the tree, replacing an earlier count.
 
     A count of 0 says that the cluster is bare, and needs no scan. A count that is far from the list
-    needs confirmation.
+    needs approval.
     """
     season = visit.now.season
     scan = season.get_scan(tag_id, day)
@@ -38,7 +38,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     counted = format_count(fruitlets, "fruitlet")
     is_unusual = not fruitlets or abs(fruitlets - listed.present) > MAX_USUAL_DIFFERENCE
     if listed.present and is_unusual:
-        visit.confirm(
+        visit.require_approval(
             f"The list has {listed.present}. Does {cluster_name(tag_id)} really have {counted}?"
         )
     # A repeated count of 0 still has an effect, because it sets aside any views since the last.

@@ -41,11 +41,11 @@ class DateChangedError(InputError):
         self.day = day
 
 
-class ConfirmationRequiredError(InputError):
-    """The command is probably a mistake, but the operator may confirm it."""
+class ApprovalRequiredError(InputError):
+    """The command is probably a mistake, but the operator may approve it."""
 
 
-class SetupConfirmationError(InputError):
+class SetupApprovalError(InputError):
     """A setup change was not written because it may be a mistake; `apply` writes it anyway."""
 
     def __init__(self, warning: str, apply: Callable[[], str]) -> None:

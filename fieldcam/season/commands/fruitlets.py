@@ -22,7 +22,7 @@ from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_DIFFERENCE_MM = 3.0
 MAX_DIFFERENCE_FRACTION = 1 / 3
-"""A caliper size needs confirmation if it differs from the camera's by more than both."""
+"""A caliper size needs approval if it differs from the camera's by more than both."""
 
 
 def plan_entry(visit: OpenVisit, event: events.RowEvent, day: date) -> list[events.RowEvent]:
@@ -103,11 +103,11 @@ def mark_king(visit: OpenVisit, pick: Pick) -> str:
 def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float) -> str:
     """Add a fruitlet with its caliper size. The pick has the `next_number` of the list shown.
 
-    An implausible size needs confirmation.
+    An implausible size needs approval.
     """
     check_diameter(diameter_mm)
     if warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm):
-        visit.confirm(f"{warning} Continue?")
+        visit.require_approval(f"{warning} Continue?")
     scan = visit.now.season.get_scan(pick.tag_id, pick.day)
     listed = visit.now.season.load_list(pick.tag_id, pick.day)
     check_unlocked(listed)
@@ -125,7 +125,7 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float) -> str:
 def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     """Record that the picked fruitlet is the same fruit as the one with `number`.
 
-    If `number` is the fruitlet's own, this confirms its match with the earlier visit. If it is 0,
+    If `number` is the fruitlet's own, this states its match with the earlier visit. If it is 0,
     which no fruitlet has, this undoes that match. Two rows of today become one.
     """
     row = find_row(visit, pick)
@@ -220,7 +220,7 @@ def _find_earlier_and_today(
 ) -> tuple[ListedFruitlet, ListedFruitlet] | None:
     """Order two rows as (known from an earlier visit, in today's views), or return None.
 
-    None means that neither order fits. Both may be the same row, whose match is being confirmed.
+    None means that neither order fits. Both may be the same row, whose match is being stated.
     """
     if other.before and one.refs:
         return other, one
@@ -243,7 +243,7 @@ def _may_be_same_fruit(one: ListedFruitlet, other: ListedFruitlet) -> bool:
 def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | None) -> str:
     """Record a fruitlet's caliper size, which replaces the camera's, and the number on its marker.
 
-    A likely mistake needs confirmation.
+    A likely mistake needs approval.
 
     Args:
         visit: The visit.
@@ -287,7 +287,7 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
             "This also changes a number that was entered on another visit."
             " If only the match is wrong, change the match instead. Continue?"
         )
-    visit.confirm(" ".join(warnings))  # An empty question needs no confirmation.
+    visit.require_approval(" ".join(warnings))  # An empty question needs no approval.
 
     scan = visit.get_id_on(day), tag_id
     size = None

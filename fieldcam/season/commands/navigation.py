@@ -5,8 +5,8 @@ from dataclasses import dataclass, replace
 from fieldcam.camera.autocapture.machine import PhotoRole
 from fieldcam.season.commands.errors import (
     Alternative,
+    ApprovalRequiredError,
     CommandRefusedError,
-    ConfirmationRequiredError,
 )
 from fieldcam.season.commands.visit import FIRST_TREE, OpenVisit, VisitState
 from fieldcam.storage.journal import events
@@ -140,14 +140,14 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
 
 
 def check_photo_is_due(now: VisitState) -> None:
-    """Raise ConfirmationRequiredError if a press of the shutter is probably a mistake.
+    """Raise ApprovalRequiredError if a press of the shutter is probably a mistake.
 
     It is if no cluster is left and the route takes no new tags, or if the current scan needs no
     more photos. Replacing a photo that was just discarded is no mistake.
     """
     if now.tag_id is None:
         if not now.is_learning:
-            raise ConfirmationRequiredError(
+            raise ApprovalRequiredError(
                 f"{now.format_nothing_due()} Photograph a cluster that is not on the route?"
             )
         return
@@ -158,7 +158,7 @@ def check_photo_is_due(now: VisitState) -> None:
     # A scan without any views, as with calipers, has no series of photos to continue.
     needs_no_photo = listed.next_step is NextStep.DONE or not listed.used
     if now.route.get_state(now.tag_id).is_known and needs_no_photo:
-        raise ConfirmationRequiredError(
+        raise ApprovalRequiredError(
             f"{cluster_name(now.tag_id).capitalize()} is already done. Add another photo?"
         )
 

@@ -51,7 +51,7 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
 
     A measured scan counts without this, but an interrupted pass or an imported photo with a warning
     does not. Keeping a photo that is not analyzed, the scan's only photo although it is unusable,
-    or an interrupted pass in place of a caliper sheet needs confirmation.
+    or an interrupted pass in place of a caliper sheet needs approval.
 
     Args:
         visit: The visit.
@@ -75,9 +75,9 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
     if listed.used:  # A photo whose analysis failed is worth keeping only if no other one counts.
         to_keep = [capture for capture in to_keep if not capture.failure]
     if to_keep:
-        visit.confirm("This photo has no verdict. Keep it anyway?")
+        visit.require_approval("This photo has no verdict. Keep it anyway?")
     elif is_behind_sheet and usable:
-        visit.confirm("This pass was interrupted. Use it instead of the caliper sheet?")
+        visit.require_approval("This pass was interrupted. Use it instead of the caliper sheet?")
         to_keep = usable
     elif is_behind_sheet or not (listed.used or season.load_state(tag_id, day).is_known):
         if not captures:
@@ -87,7 +87,7 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
         if scan is None and last.wrong_tag is not None:
             message = f"Found tag {last.wrong_tag} but expected {tag_id}."
             raise CommandRefusedError(message, Alternative.RETAKE_OR_SET_TAG)
-        visit.confirm("The verdict is RETAKE. Keep this photo anyway?")
+        visit.require_approval("The verdict is RETAKE. Keep this photo anyway?")
         to_keep = [last]
     for capture in captures:
         if capture.has_unseen_warning or capture.id in listed.used:

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from fieldcam.season.commands.errors import (
     Alternative,
+    ApprovalRequiredError,
     CommandRefusedError,
-    ConfirmationRequiredError,
     DateChange,
 )
 from fieldcam.season.commands.state import DisplayedCapture, WalkState, WalkSummary
@@ -229,20 +229,20 @@ class OpenVisit(VisitReader):
     """A visit that commands can change. `season/commands/` has the commands."""
 
     store: Store
-    is_confirmed: bool = False
-    """Whether the operator has confirmed the command that is running."""
+    is_approved: bool = False
+    """Whether the operator has approved the command that is running."""
     is_exposing: bool = False
     """Whether a photo of the current cluster is being taken."""
     date_change: DateChange | None = None
     """Set if the date has changed since the visit was opened."""
 
-    def confirm(self, question: str) -> None:
-        """Stop the command to ask the operator a question, by raising ConfirmationRequiredError.
+    def require_approval(self, question: str) -> None:
+        """Stop the command to ask the operator a question, by raising ApprovalRequiredError.
 
-        If they confirm, the command runs again and this returns. An empty question asks nothing.
+        If they approve, the command runs again and this returns. An empty question asks nothing.
         """
-        if question and not self.is_confirmed:
-            raise ConfirmationRequiredError(question)
+        if question and not self.is_approved:
+            raise ApprovalRequiredError(question)
 
     def get_id_on(self, day: date) -> EntryId:
         """Return the visit ID under which to record an event about the block's visit on `day`.

@@ -51,7 +51,7 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     """What parts of the file are; see `Roles`."""
     roles_version: int = 0
     """Like `answered_version`, but a change voids only the roles of parts named by position."""
-    confirmed: frozenset[str] = frozenset()
+    ignored: frozenset[str] = msgspec.field(default=frozenset(), name="confirmed")
     """The `LeftOut.contents` that don't matter. Only other unread content is asked about."""
 
     def load_roles(self) -> dict[str, str]:
@@ -127,7 +127,7 @@ def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     table = read_calipers(
         Path(sheet.path), sheet.dates, block=sheet.group, roles=sheet.load_roles()
     )
-    return table.confirm(sheet.confirmed)
+    return table.ignore_unread(sheet.ignored)
 
 
 def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> ForecastSummary:

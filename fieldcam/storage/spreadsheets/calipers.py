@@ -110,10 +110,10 @@ class CaliperTable:
         """The measurements with the blank cells filled in."""
         return fill_blanks(self.observed, self.assumptions)[0]
 
-    def confirm(self, contents: Set[str] | None = None) -> Self:
+    def ignore_unread(self, contents: Set[str] | None = None) -> Self:
         """Return the table once the user has said that some `LeftOut.contents` don't matter.
 
-        None confirms everything that is unread.
+        None ignores everything that is unread.
         """
         if self.summary is None:
             return self
@@ -221,7 +221,7 @@ def read_calipers(
         tuple(given.unused.values()),
         tuple(named),
     )
-    return read.confirm(frozenset())
+    return read.ignore_unread(frozenset())
 
 
 def list_parts(path: Path) -> list[str]:

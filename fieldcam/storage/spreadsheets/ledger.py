@@ -2,8 +2,8 @@
 
 The code that recognizes layouts claims the cells that it understands. Of the rest, what cannot tell
 one fruitlet from another is only noted. Everything else is unread, whatever it says, and gives the
-other `readings` of the table until the user has confirmed or explained it.
-Numbers that may be sizes can't be confirmed in bulk: each such column, row or sheet needs a role.
+other `readings` of the table until the user has dismissed or explained it.
+Numbers that may be sizes can't be dismissed in bulk: each such column, row or sheet needs a role.
 """
 
 import re
@@ -91,7 +91,7 @@ class LeftOut:
 
     @property
     def contents(self) -> frozenset[str]:
-        """What the user confirms. Inserting rows or coloring more cells does not change it."""
+        """What the user dismisses. Inserting rows or coloring more cells does not change it."""
         return frozenset(
             self.codes if self.is_format else (f"{self.part}: {t}" for t in self.texts)
         )

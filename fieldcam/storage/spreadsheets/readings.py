@@ -34,7 +34,7 @@ def list_readings(
     Args:
         block: The record as it was read.
         cells: The size cells that it was built from.
-        unread: The parts that the user has not confirmed.
+        unread: The parts that the user has not dismissed.
     """
     if not unread:
         return ()
@@ -118,7 +118,7 @@ def match_by_size(cells: Sequence[FruitOnDay]) -> list[FruitOnDay]:
 
 
 def check_fruit_numbers(cells: Sequence[FruitOnDay]) -> Iterator[LeftOut]:
-    """Yield a part to confirm if many fruitlets shrink, and matching them by size cures that."""
+    """Yield a part to review if many fruitlets shrink, and matching them by size cures that."""
     shrunk = _count_shrunk(cells)
     fruitlets = len({(fruit.cluster, fruit.fruit) for fruit in cells})
     if shrunk < max(MIN_SHRUNK, MIN_SHRUNK_FRACTION * fruitlets):

@@ -43,7 +43,7 @@ class TableSummary:
 
     @property
     def unread(self) -> list[LeftOut]:
-        """The parts that the user has neither confirmed nor explained."""
+        """The parts that the user has neither dismissed nor explained."""
         return [omission for omission in self.left_out if omission.reason is Omission.UNREAD]
 
 

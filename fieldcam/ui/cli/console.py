@@ -80,8 +80,8 @@ def is_interactive() -> bool:
     return sys.stdin is not None and sys.stdin.isatty()
 
 
-def confirm(question: str) -> bool:
-    """Ask for confirmation of an irreversible action, which requires typing "yes"."""
+def ask_yes(question: str) -> bool:
+    """Ask for approval of an irreversible action, which requires typing "yes"."""
     return ask(f"{question} Type yes:").lower() == "yes"
 
 

@@ -22,7 +22,7 @@ from fieldcam.types.videos import PHONE_NOTICE, TAG_SIZE_REASON
 from fieldcam.ui.cli.common import load_verified_models
 from fieldcam.ui.cli.console import (
     ask,
-    confirm,
+    ask_yes,
     emit,
     emit_either,
     is_interactive,
@@ -156,10 +156,10 @@ def _ask_for_tag_size(request: ImportRequest, block: str) -> ImportRequest:
     while (
         size_mm and not request.is_forced and (question := check_tag_size_change(size_mm, season))
     ):
-        if confirm(question):
+        if ask_yes(question):
             break
         size_mm = _ask_for_length_mm()
-    return dataclasses.replace(request, tag_size_mm=size_mm, is_size_confirmed=True)
+    return dataclasses.replace(request, tag_size_mm=size_mm, is_size_approved=True)
 
 
 def _ask_for_length_mm() -> float:
@@ -341,7 +341,7 @@ def import_planned_route(
             girth.
     """
     from fieldcam.season.commands.blocks import check_season, import_route
-    from fieldcam.season.commands.errors import SetupConfirmationError
+    from fieldcam.season.commands.errors import SetupApprovalError
     from fieldcam.storage.journal.events import BlockCreated
     from fieldcam.storage.spreadsheets.routes import read_route
     from fieldcam.storage.store.folder import resolve_data_path
@@ -353,8 +353,8 @@ def import_planned_route(
         check_season(store, block, [date.today()])
         block_id = store.ensure_block(BlockCreated(block))
         try:
-            summary = import_route(store, block_id, route, confirmed=replace_trees)
-        except SetupConfirmationError as pending:
+            summary = import_route(store, block_id, route, is_approved=replace_trees)
+        except SetupApprovalError as pending:
             raise InputError(
                 f"Nothing was imported. {pending}",
                 "Use the block's tree names in the route, or add --replace-trees.",

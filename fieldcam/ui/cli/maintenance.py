@@ -11,7 +11,7 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import RECOVERY_EXPLANATION, CorruptDatabaseError, InputError, StorageError
 from fieldcam.storage.store.folder import check_not_remote, is_remote
 from fieldcam.ui.cli.console import (
-    confirm,
+    ask_yes,
     emit,
     emit_either,
     is_interactive,
@@ -32,7 +32,7 @@ REPAIR_HINT = (
 )
 BACKUP_HINT = "Run `fieldcam backup` to this folder again, on the machine that has the data."
 MAX_SHOWN = 10
-"""The number of problem lines shown before asking for confirmation."""
+"""The number of problem lines shown before asking for approval."""
 
 
 def verify(
@@ -112,7 +112,7 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
 
     path = resolve_data_path(data)
     check_not_remote(path)
-    if not yes and not _confirm_recovery(path):
+    if not yes and not _ask_to_recover(path):
         return
     narrate(f"Checking all files and records in {path}.")
     messages = recovery.recover(path)
@@ -122,8 +122,8 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
     emit_either(as_json, document, [*messages, *_format_analyzed(outcomes)])
 
 
-def _confirm_recovery(path: Path) -> bool:
-    """Show the problems and ask for confirmation, since a restore may still be running."""
+def _ask_to_recover(path: Path) -> bool:
+    """Show the problems and ask for approval, since a restore may still be running."""
     if not is_interactive():
         raise InputError("Nothing was written. Confirm in a terminal, or pass --yes in a script.")
     lines = list(describe_problems(path))
@@ -137,7 +137,7 @@ def _confirm_recovery(path: Path) -> bool:
     narrate(
         f"{RECOVERY_EXPLANATION} If files are still being copied here, wait for the copy to finish."
     )
-    return confirm(f"Recover {path}?")
+    return ask_yes(f"Recover {path}?")
 
 
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:

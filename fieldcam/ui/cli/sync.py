@@ -13,7 +13,7 @@ from cyclopts import Parameter
 from fieldcam._util.command_line import Json, Switch, parse_with
 from fieldcam._util.text import format_count
 from fieldcam.errors import FieldcamError, InputError, RemoteError, RemoteUnreachableError
-from fieldcam.ui.cli.console import confirm, emit, emit_json, is_interactive, narrate, show_updates
+from fieldcam.ui.cli.console import ask_yes, emit, emit_json, is_interactive, narrate, show_updates
 from fieldcam.ui.cli.options import DataFolder
 
 if TYPE_CHECKING:
@@ -65,8 +65,8 @@ def sync(
     exchange: Callable[[Path, str], None] = _push
     named = normalize_address
     if pull:
-        confirmed = frozenset(map(parse_fingerprint, trust))
-        exchange = partial(_pull, confirmed=confirmed)
+        fingerprints = frozenset(map(parse_fingerprint, trust))
+        exchange = partial(_pull, fingerprints=fingerprints)
         named = normalize_existing_address
     elif trust:
         raise InputError("--trust needs --pull.", "To trust an office, use --trust-office.")
@@ -187,8 +187,8 @@ def _push(data: Path, target: str) -> None:
         narrate(f"Run `fieldcam backup {target}` to verify all files there.")
 
 
-def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
-    """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
+def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
+    """Fetch records and photos from a remote. The `fingerprints` are those of --trust."""
     from fieldcam.storage.store.folder import find_data_path, get_demo_path, read_data_kind
     from fieldcam.storage.store.signing import format_fingerprint
     from fieldcam.storage.store.tables import open_with_tables
@@ -209,7 +209,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
     with open_with_tables(data, kind) as store:
-        admits = _make_confirmation(store, confirmed)
+        admits = _make_admission(store, fingerprints)
         known = store.journal.list_devices().keys()
         # The receipts say which devices were retired, and after the pull, what is confirmed.
         if read_trusted_offices(data):
@@ -232,7 +232,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
         )
 
 
-def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[EntryId], bool]:
+def _make_admission(store: Store, fingerprints: frozenset[str]) -> Callable[[EntryId], bool]:
     """Return a predicate for trusted devices, which asks the user once about each new one."""
     from fieldcam.storage.store.signing import format_fingerprint
     from fieldcam.storage.sync.office import get_admitted_devices
@@ -242,13 +242,13 @@ def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[Ent
     # After a recovery, only the sync state remembers this folder's earlier identity.
     pushed = (path.split("/")[1] for state in load_all_states(data) for path in state.sent)
     devices = *store.journal.list_devices(), *get_admitted_devices(store), *pushed
-    known = {*map(format_fingerprint, devices), *confirmed, *read_trusted_offices(data)}
+    known = {*map(format_fingerprint, devices), *fingerprints, *read_trusted_offices(data)}
 
     @cache
     def is_trusted(device: EntryId) -> bool:
         fingerprint = format_fingerprint(device)
         question = f"Is {fingerprint} the fingerprint of one of your laptops or of your office?"
-        return fingerprint in known or (is_interactive() and confirm(question))
+        return fingerprint in known or (is_interactive() and ask_yes(question))
 
     return is_trusted
 

@@ -22,9 +22,9 @@ from fieldcam.storage.store.folder import remember_camera
 from fieldcam.types import EntryId
 from fieldcam.ui.tui.appearance import Appearance, Switch
 from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE, BaseApp
-from fieldcam.ui.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
+from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
-from fieldcam.ui.tui.dialogs.walk import Confirmations, DatePrompts, WalkQuestion
+from fieldcam.ui.tui.dialogs.walk import Approvals, DatePrompts, WalkQuestion
 from fieldcam.ui.tui.keys import (
     SHUTTER_KEYS_VARIABLE,
     bind_to_menu,
@@ -156,7 +156,7 @@ class FieldcamApp(BaseApp[None]):
         self.manager = ServiceManager()
         self.custom_keymap: Mapping[str, str] = {}
         """The custom keys by command."""
-        self._confirmations = Confirmations(self, self._announce)
+        self._approvals = Approvals(self, self._announce)
         self._date_prompts = (
             None if setup is None else DatePrompts(self, setup, self._open_visit, self._announce)
         )
@@ -261,14 +261,14 @@ class FieldcamApp(BaseApp[None]):
             return
         if isinstance(event, messages.Changed):
             self._show_state(event.state)
-        elif isinstance(event, messages.ConfirmationRequested):
-            self._confirmations.ask(event, self.state)
+        elif isinstance(event, messages.ApprovalRequested):
+            self._approvals.ask(event, self.state)
             self.play(Tune.QUESTION, event.message)
         elif isinstance(event, messages.Measured):
             for page in self.mounted_screens:
                 if isinstance(page, CheckingPage):
                     page.show_measured(event)
-        elif isinstance(event, messages.DateConfirmationRequested):
+        elif isinstance(event, messages.DateApprovalRequested):
             self._ask_about_new_day()
         elif (notice := to_notice(event)) is not None:
             self._announce(notice)
@@ -301,7 +301,7 @@ class FieldcamApp(BaseApp[None]):
         return self.has_camera or action not in CAMERA_ACTIONS
 
     def intercept_key(self, key: str) -> bool:
-        """Return True if the key answered a question, or was held back to ask for confirmation."""
+        """Return True if the key answered a question, or was held back to ask for approval."""
         if isinstance(self.screen, WalkQuestion) and self.is_button(key):
             self.screen.dismiss(False)
             return True
@@ -436,7 +436,7 @@ class FieldcamApp(BaseApp[None]):
         elif setup.block is None:
             self._announce(Notice("Choose or create a block first.", bad=True))
         elif setup.visit is None:
-            self._date_prompts.confirm_and_open_visit()
+            self._date_prompts.ask_and_open_visit()
         elif setup.walk_key != self._walk_key:
             self._close_walk(then=self._begin_walk)
         else:
@@ -457,11 +457,11 @@ class FieldcamApp(BaseApp[None]):
         self.push_screen(LearnKeyDialog(), self._use_learned_key)
 
     def action_end(self) -> None:
-        """Quit after confirmation, because Q is easy to hit by accident."""
+        """Quit after approval, because Q is easy to hit by accident."""
         if isinstance(self.screen, FullScreen) and self.screen.too_small:
             self.exit()
         elif isinstance(self.screen, FullScreen):
-            self.push_screen(ConfirmDialog(QUIT_QUESTION), lambda yes: self.exit() if yes else None)
+            self.push_screen(YesNoDialog(QUIT_QUESTION), lambda yes: self.exit() if yes else None)
 
     def action_report(self) -> None:
         """Write the block's HTML report, in the background."""
@@ -616,7 +616,7 @@ class FieldcamApp(BaseApp[None]):
     def _show_state(self, state: WalkState) -> None:
         """Show a new walk state on all open pages."""
         self.state = state
-        self._confirmations.withdraw(state)
+        self._approvals.withdraw(state)
         for page in self.mounted_screens:
             if isinstance(page, Page):
                 page.show(state)

@@ -24,8 +24,8 @@ from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
 from fieldcam.ui.tui.dialogs.startup import (
-    confirm_missing_images,
-    confirm_recovery,
+    ask_to_ignore_missing_images,
+    ask_to_recover,
 )
 from fieldcam.ui.tui.runner import run_app
 from fieldcam.ui.tui.start_options import StartOptions, expects_camera
@@ -62,7 +62,7 @@ def launch_app(
     except (MissingRowsError, CorruptDatabaseError) as error:
         lines = _offer_recovery(path, error)
     except MissingImagesError as error:
-        if not confirm_missing_images(error):
+        if not ask_to_ignore_missing_images(error):
             raise
     try:
         return _run_on_folder(path, models, [*problems, *lines], viewfinder)
@@ -118,6 +118,6 @@ def _start_walk(config: WalkConfig, store: Store, setup: WalkSetup, listener: Li
 
 def _offer_recovery(path: Path, error: StorageError) -> list[str]:
     """Offer recovery and return its messages, raising `error` if the operator declines."""
-    if not confirm_recovery(error):
+    if not ask_to_recover(error):
         raise error
     return recover(path)

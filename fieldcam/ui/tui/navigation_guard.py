@@ -3,7 +3,7 @@
 from textual.app import App
 from textual.binding import ActiveBinding
 
-from fieldcam.ui.tui.dialogs.basic import ConfirmDialog
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.keys import format_key
 from fieldcam.ui.tui.screens.base import FullScreen
 
@@ -22,7 +22,7 @@ class NavigationGuard:
         self._opening_key: str | None = None
 
     def intercept(self, key: str) -> bool:
-        """Record a key press, and return True if it was held back to ask for confirmation.
+        """Record a key press, and return True if it was held back to ask for approval.
 
         This happens when the key that just opened a screen is pressed again and would change data
         on that screen.
@@ -46,11 +46,11 @@ class NavigationGuard:
         self._last_press = self._opening_key = None
 
     def _ask(self, active: ActiveBinding) -> None:
-        """Ask whether to run a key binding's action, and run it if confirmed."""
+        """Ask whether to run a key binding's action, and run it if approved."""
         binding = active.binding
 
-        def run_if_confirmed(confirmed: bool | None) -> None:
-            if confirmed:
+        def run_if_approved(is_approved: bool | None) -> None:
+            if is_approved:
                 self.reset()
                 self._app.call_later(self._app.run_action, binding.action, active.node)
 
@@ -58,4 +58,4 @@ class NavigationGuard:
             f"{binding.tooltip or binding.description}?\nYou pressed {format_key(binding.key)} to"
             " open this screen, but here that key changes data."
         )
-        self._app.push_screen(ConfirmDialog(question), run_if_confirmed)
+        self._app.push_screen(YesNoDialog(question), run_if_approved)

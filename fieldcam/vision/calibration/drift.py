@@ -105,7 +105,7 @@ class TagSizes:
     def drifted(self) -> bool:
         """Whether the median tag size error is large enough to suggest calibration drift.
 
-        A single capture with this error would need the operator's confirmation.
+        A single capture with this error would need the operator's approval.
         """
         return (
             self.drift is not None and compute_excess_size_error(median(self.errors)) > DRIFT_SIZE

@@ -38,7 +38,7 @@ MIN_PROBABILITY = 0.8
 MAX_INLIER_SD = 6.0
 """An outline with a larger reprojection error is an outlier, even if it was tracked."""
 ROUNDS = 3
-GUESSES, MIN_CONFIRMED_JOINS = 4, 3
+GUESSES, MIN_VERIFIED_JOINS = 4, 3
 
 
 def fit_pass(
@@ -140,7 +140,7 @@ def _join_tracks(
     while rank < GUESSES and rank < (state.probabilities > 1 - MIN_PROBABILITY).sum():
         guessed = state.join(rank).join_confident_pairs()
         rank += 1
-        if len(state.tracks) - len(guessed.tracks) >= MIN_CONFIRMED_JOINS:
+        if len(state.tracks) - len(guessed.tracks) >= MIN_VERIFIED_JOINS:
             state = guessed
             rank = 0
     return state.tracks

@@ -24,9 +24,7 @@ from fieldcam.workflows.evaluation.pairing import FruitletMatch
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 
 VisitPair = tuple[BlockVisit, BlockVisit]
-_BARE_IS_CONFIRMED = NO_ASSUMPTIONS.with_answers(
-    Assumption.EMPTY_SCANS_BARE, Assumption.SKIPPED_NONE
-)
+_BARE_IS_KNOWN = NO_ASSUMPTIONS.with_answers(Assumption.EMPTY_SCANS_BARE, Assumption.SKIPPED_NONE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,7 +130,7 @@ def compare_forecasts(
     measured = tags - {scan.tag_id for scan in shared if scan.is_bare}
     start, end = (visit.get_day(min(measured or tags)) for visit in visits)
     camera, calipers = (
-        compute_forecast(build(block, shared), start, end, assumptions=_BARE_IS_CONFIRMED)
+        compute_forecast(build(block, shared), start, end, assumptions=_BARE_IS_KNOWN)
         for build in (_build_camera_record, _build_caliper_record)
     )
     if camera.persisting is None or calipers.persisting is None:

@@ -75,8 +75,8 @@ class ImportRequest:
     """The default is the day that each video states."""
     tag_size_mm: float | None = None
     """The default is the block's."""
-    is_size_confirmed: bool = False
-    """Whether the user has confirmed that size, although it is far from the expected one."""
+    is_size_approved: bool = False
+    """Whether the user has approved that size, although it is far from the expected one."""
     accepts_confirm: bool = False
     """Whether to use a scan although one of its photos has the verdict CONFIRM."""
     replaces: bool = False

@@ -336,7 +336,7 @@ class _ImportJob:
         if request.tag_size_mm is None or request.block is None:
             return request.tag_size_mm or known_mm
         question = check_tag_size_change(request.tag_size_mm, self._season)
-        if question and not (request.is_forced or request.is_size_confirmed):
+        if question and not (request.is_forced or request.is_size_approved):
             raise InputError(question, "Measure only the black square. To insist, add --force.")
         return request.tag_size_mm
 

@@ -102,13 +102,13 @@ def conclude_scan(
             # The texts of one flaw differ in their figures, so the first stands for all.
             cause = capture.result.reasons if capture.result and capture.is_flawed else text
             left_out[texts.setdefault(cause, text)] += 1
-    unconfirmed = (
+    unaccepted = (
         capture.result
         for capture in scan.views
         if capture.result and capture.has_unseen_warning and capture.id in fruitlet_list.used
     )
     reasons = [
-        reason for result in unconfirmed for reason in season.load_result(result).verdict.reasons
+        reason for result in unaccepted for reason in season.load_result(result).verdict.reasons
     ]
     question = reasons[0].text if reasons else ""
     return ImportedScan(

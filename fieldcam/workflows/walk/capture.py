@@ -50,7 +50,7 @@ CaptureEvent = (
     | PassStarted
     | PassEnded
     | messages.ShutterMessage
-    | messages.DateConfirmationRequested
+    | messages.DateApprovalRequested
 )
 
 
@@ -165,7 +165,7 @@ class CaptureLoop:
     def _fire(self, photo: TakePhoto) -> None:
         # The walk has checked the date for a press.
         if photo.is_followed and (day := self._check_date()) is not None:
-            self._post(messages.DateConfirmationRequested(day))
+            self._post(messages.DateApprovalRequested(day))
             self._machine.on_photo_finished(is_saved=False)
             return
         ordered = PhotoOrdered(photo, self._machine.role, Future())

@@ -23,7 +23,7 @@ class Walk(Protocol):
     ) -> None:
         """Queue one of `season/commands/`, to be called with the open visit and these arguments.
 
-        The answer is a message such as `Done`, `Refused` or `ConfirmationRequested`.
+        The answer is a message such as `Done`, `Refused` or `ApprovalRequested`.
         """
 
     def shoot(self) -> None:

@@ -28,8 +28,8 @@ from fieldcam.errors import FieldcamError
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.errors import (
+    ApprovalRequiredError,
     CommandRefusedError,
-    ConfirmationRequiredError,
     DateChange,
     DateChangedError,
 )
@@ -228,10 +228,10 @@ class LiveWalk:
         self._tables.close()
         self._gps.close()
 
-    def _run_request(self, task: _Request, confirmed: bool = False) -> None:
-        """Run an operator's request and report its outcome, refusal or need for confirmation.
+    def _run_request(self, task: _Request, is_approved: bool = False) -> None:
+        """Run an operator's request and report its outcome, refusal or need for approval.
 
-        If it needs confirmation, the listener gets a callback that runs it again with `confirmed`
+        If it needs approval, the listener gets a callback that runs it again with `is_approved`
         set.
         """
         visit = self._visit
@@ -243,20 +243,20 @@ class LiveWalk:
                 photo = machine.in_flight
                 is_elsewhere = photo is not None and photo.tag_id != visit.now.tag_id
                 visit.is_exposing = machine.camera is CameraState.EXPOSING and not is_elsewhere
-                visit.is_confirmed = confirmed
+                visit.is_approved = is_approved
                 visit.date_change = self._check_date()
                 if status := task(machine):
                     self._notify(messages.Done(status))
                 self._update_machine()
-        except ConfirmationRequiredError as warning:
-            run_confirmed = partial(
-                self._inbox.put, partial(self._run_request, task, confirmed=True)
+        except ApprovalRequiredError as warning:
+            run_approved = partial(
+                self._inbox.put, partial(self._run_request, task, is_approved=True)
             )
-            self._notify(messages.ConfirmationRequested(warning.message, run_confirmed))
+            self._notify(messages.ApprovalRequested(warning.message, run_approved))
         except CommandRefusedError as refusal:
             self._notify(messages.Refused(refusal.message, refusal.alternative))
         except DateChangedError as question:
-            self._notify(messages.DateConfirmationRequested(question.day))
+            self._notify(messages.DateApprovalRequested(question.day))
 
     def _run_command(
         self, command: Callable[[], str | CommandOutcome], machine: CaptureMachine
@@ -291,7 +291,7 @@ class LiveWalk:
             CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
                 operator may have moved on before a second one is taken.
             DateChangedError: If the date has changed during the visit.
-            ConfirmationRequiredError: If no photo is due.
+            ApprovalRequiredError: If no photo is due.
         """
         if machine.is_busy:
             raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
@@ -300,7 +300,7 @@ class LiveWalk:
         if self._visit.date_change is not None:
             raise DateChangedError(self._visit.date_change)
         self._update_machine()
-        if not self._visit.is_confirmed:
+        if not self._visit.is_approved:
             subject = machine.subject
             is_for_next = machine.is_pressed_for_next
             self._store.transact(move_to_subject, self._visit, subject, is_for_next)

@@ -147,15 +147,15 @@ class Measured:
 
 
 @dataclass(frozen=True, slots=True)
-class ConfirmationRequested:
-    """A command runs only if the operator confirms it."""
+class ApprovalRequested:
+    """A command runs only if the operator approves it."""
 
     message: str
-    confirm: Callable[[], None]
+    approve: Callable[[], None]
 
 
 @dataclass(frozen=True, slots=True)
-class DateConfirmationRequested:
+class DateApprovalRequested:
     """A capture is waiting for the operator to decide whether a new visit begins."""
 
     day: DateChange
@@ -193,8 +193,8 @@ Message = (
     | Done
     | Refused
     | Measured
-    | ConfirmationRequested
-    | DateConfirmationRequested
+    | ApprovalRequested
+    | DateApprovalRequested
     | Previewed
     | Changed
 )

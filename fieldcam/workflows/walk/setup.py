@@ -18,7 +18,7 @@ from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import check_tree_settings
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.season.commands.blocks import import_route
-from fieldcam.season.commands.errors import CommandRefusedError, DateChange, SetupConfirmationError
+from fieldcam.season.commands.errors import CommandRefusedError, DateChange, SetupApprovalError
 from fieldcam.season.commands.undo import filter_undoable, revoke
 from fieldcam.season.commands.visit import find_last_walk
 from fieldcam.storage.formats.capture_folders import recording_day
@@ -130,7 +130,7 @@ class WalkSetup:
         self.visit: EntryId | None = None
         """The current visit, or None until one is opened in this block."""
         self._opened_on = self.today()
-        """The date on which the visit was opened or last confirmed."""
+        """The date on which the visit was opened or last approved."""
 
     @property
     def block(self) -> EntryId | None:
@@ -245,19 +245,19 @@ class WalkSetup:
         self._store.append(*described, why=reason)
         return "Saved."
 
-    def set_trees(self, count: int, confirmed: bool = False) -> str:
+    def set_trees(self, count: int, is_approved: bool = False) -> str:
         """Add numbered trees until the block has `count`, and return a status message.
 
         Raise CommandRefusedError if it has more already or a planned route defines its trees,
-        and SetupConfirmationError if there are implausibly many and they are not `confirmed`.
+        and SetupApprovalError if there are implausibly many and they are not `is_approved`.
         """
         season = self._load_season()
         labels = season.trees
         check_trees(count, len(labels), season.is_planned)
-        if count > MAX_SAMPLED_TREES and not confirmed:
-            raise SetupConfirmationError(
+        if count > MAX_SAMPLED_TREES and not is_approved:
+            raise SetupApprovalError(
                 f"{count} is a lot of sampled trees. Count only the trees that you measure.",
-                partial(self.set_trees, count, confirmed=True),
+                partial(self.set_trees, count, is_approved=True),
             )
         free_labels = [str(number) for number in range(1, count + 1) if str(number) not in labels]
         new_labels = free_labels[: count - len(labels)]
@@ -270,7 +270,7 @@ class WalkSetup:
         name: Setting,
         value: float | None,
         tree: str | None = None,
-        confirmed: bool = False,
+        is_approved: bool = False,
     ) -> str:
         """Store a setting, such as the bloom count, and return a status message.
 
@@ -278,14 +278,14 @@ class WalkSetup:
             name: The setting.
             value: Its value. None or 0 marks it as unknown.
             tree: The label of the tree that it applies to, or None for the whole block.
-            confirmed: Whether to store the value even if it is implausible.
+            is_approved: Whether to store the value even if it is implausible.
 
         Raises:
-            SetupConfirmationError: If the value is outside its plausible range and not `confirmed`.
+            SetupApprovalError: If the value is outside its plausible range and not `is_approved`.
         """
         write = partial(self._write_setting, name, value, tree)
-        if not confirmed and (warning := format_setting_warning(name, value or None)):
-            raise SetupConfirmationError(warning, write)
+        if not is_approved and (warning := format_setting_warning(name, value or None)):
+            raise SetupApprovalError(warning, write)
         return write()
 
     def _write_setting(self, name: Setting, value: float | None, tree: str | None) -> str:
@@ -379,7 +379,7 @@ class WalkSetup:
     def check_date(self) -> DateChange | None:
         """Return the visit's and today's date if the day changed during the visit, else None.
 
-        The operator must confirm such a change before the next capture. This is thread-safe.
+        The operator must approve such a change before the next capture. This is thread-safe.
         """
         day = self.today()
         visit = self.visit

@@ -19,7 +19,7 @@ from fieldcam.season.commands.caliper_sheet import (
     load_caliper_sheet,
 )
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -108,10 +108,10 @@ def test_implausible_size_is_questioned_before_it_is_stored(
 ) -> None:
     enter(open_day(made, 0), [9.5, 8.0], finish=True)
     visit = open_day(made, 4)
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         enter(visit, [diameter_mm])
     assert load_sheet(made, 4).next_row.number == 1
-    apply(visit, do(enter_caliper, diameter_mm), confirmed=True)
+    apply(visit, do(enter_caliper, diameter_mm), is_approved=True)
     assert load_sheet(made, 4).next_row.number == 2
 
 
@@ -176,9 +176,9 @@ def test_a_few_sizes_beside_a_photo_do_not_enter_the_forecast(made: StoredWalk) 
 def test_closed_calipers_offer_to_mark_a_fruitlet_as_dropped(made: StoredWalk) -> None:
     enter(open_day(made, 0), [9.0, 8.0], finish=True)
     visit = open_day(made, 4)
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         enter(visit, [0.0])
-    apply(visit, do(enter_caliper, -0.01), confirmed=True)
+    apply(visit, do(enter_caliper, -0.01), is_approved=True)
     entered = load_sheet(made, 4).rows[0].entered
     assert entered is not None and entered.presence is Presence.FALLEN
 

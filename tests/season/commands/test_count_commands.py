@@ -18,7 +18,7 @@ from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import correct_tag
 from fieldcam.season.commands.checks import add_hidden, remove
 from fieldcam.season.commands.counts import enter_count
-from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -96,17 +96,17 @@ def test_a_count_needs_a_list_to_compare_with(made: StoredWalk) -> None:
 
 @pytest.mark.integration
 def test_an_unlikely_count_is_questioned_and_an_impossible_one_refused(visit: OpenVisit) -> None:
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         apply(visit, count(55))
     with pytest.raises(CommandRefusedError):
-        apply(visit, count(555), confirmed=True)
+        apply(visit, count(555), is_approved=True)
     assert read_count(visit) is None
 
 
 @pytest.mark.integration
 def test_a_count_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
     apply(visit, count(6))
-    apply(visit, do(correct_tag, 12), confirmed=True)
+    apply(visit, do(correct_tag, 12), is_approved=True)
     assert visit.now.season.get_scan(TAG_ID, visit.now.day).count is None
 
 
@@ -119,10 +119,10 @@ def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
     apply(visit, do(go_to, TAG_ID))
     for number in range(6, 0, -1):
         assert read_count(visit) is None
-        apply(visit, do(enter_caliper, 9.0, number), confirmed=True)
+        apply(visit, do(enter_caliper, 9.0, number), is_approved=True)
     assert read_count(visit) == (6, 5)
     apply(visit, do(go_to, TAG_ID))
-    apply(visit, do(enter_caliper, 5.0), confirmed=True)
+    apply(visit, do(enter_caliper, 5.0), is_approved=True)
     apply(visit, on(1, remove))
     counted = read_count(visit)
     assert counted is not None and counted[1] == 5
@@ -158,14 +158,14 @@ def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: St
 
 def fill_sheet(visit: OpenVisit) -> None:
     for number in range(1, 6):
-        apply(visit, do(enter_caliper, 9.0, number), confirmed=True)
+        apply(visit, do(enter_caliper, 9.0, number), is_approved=True)
     apply(visit, do(go_to, TAG_ID))
 
 
 @pytest.mark.integration
 def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
     fill_sheet(visit)
-    apply(visit, do(correct_tag, 12), confirmed=True)
+    apply(visit, do(correct_tag, 12), is_approved=True)
     scan = visit.now.season.get_scan(TAG_ID, visit.now.day)
     assert scan.count is None and not scan.is_calipered
 

@@ -215,7 +215,7 @@ def test_sizes_by_hand_outlast_a_view_of_other_fruit(history: list[Attempt], ges
         apply(visit, do(go_to, TAG_ID))
         for row in visit.now.load_list(TAG_ID).fruitlets:
             size_mm = (row.last_mm or 0) + 1
-            apply(visit, on(row.number, enter_size, row.number, size_mm), confirmed=True)
+            apply(visit, on(row.number, enter_size, row.number, size_mm), is_approved=True)
         before = read_counted(visit)
         store_attempt(walk, Attempt("other", gesture))
         assert read_counted(visit) == before != {}
@@ -226,9 +226,9 @@ def test_corrected_count_of_zero_restores_the_loop_despite_a_useless_photo(added
     with revisit([Attempt("all")]) as walk:
         visit = OpenVisit(walk.store, walk.visit(DAY))
         before = read_counted(visit)
-        apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), confirmed=True)
+        apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), is_approved=True)
         store_attempt(walk, added)
-        apply(visit, do(enter_count, TAG_ID, visit.now.day, 6), confirmed=True)
+        apply(visit, do(enter_count, TAG_ID, visit.now.day, 6), is_approved=True)
         assert read_counted(visit).keys() == before.keys() != set()
 
 
@@ -239,7 +239,7 @@ def test_unusable_photo_lifts_a_skip_only_once_it_is_kept() -> None:
         apply(visit, do(skip_cluster))
         store_attempt(walk, Attempt("all", "photo", is_blurred=True))
         assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.SKIPPED
-        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), confirmed=True)
+        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), is_approved=True)
         assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.MEASURED
 
 
@@ -275,15 +275,15 @@ def test_trial_does_not_depend_on_whether_the_calipers_came_first(
         visit = OpenVisit(walk.store, walk.visit(DAY))
         for size_mm in sorted((sphere.diameter_mm or 0 for sphere in SCENES["all"]), reverse=True):
             apply(visit, do(go_to, TAG_ID))
-            apply(visit, do(enter_caliper, size_mm), confirmed=True)
+            apply(visit, do(enter_caliper, size_mm), is_approved=True)
         apply(visit, do(go_to, TAG_ID))
-        apply(visit, do(finish_calipers), confirmed=True)
+        apply(visit, do(finish_calipers), is_approved=True)
 
     def use_camera(walk: StoredWalk) -> None:
         store_attempt(walk, attempt)
         if attempt.gesture == "glance" or attempt.is_blurred:
             visit = OpenVisit(walk.store, walk.visit(DAY))
-            apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), confirmed=True)
+            apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), is_approved=True)
         walk_on(walk)
 
     figures = []

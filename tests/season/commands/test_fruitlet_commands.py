@@ -31,7 +31,7 @@ from fieldcam.season.commands.checks import (
     mark_same_cluster,
     remove,
 )
-from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.scan_progress import finish_scan
@@ -83,10 +83,10 @@ def get_forecast_input(visit: OpenVisit) -> list[list[float | str]]:
 def test_an_implausible_added_diameter_needs_confirmation(
     first: OpenVisit, diameter_mm: float
 ) -> None:
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         apply(first, one_more(diameter_mm))
     assert len(get_sizes(first)) == 3
-    apply(first, one_more(diameter_mm), confirmed=True)
+    apply(first, one_more(diameter_mm), is_approved=True)
     assert get_sizes(first)[4] == diameter_mm
 
 
@@ -109,10 +109,10 @@ def test_changing_a_confirmed_number_needs_confirmation(
 ) -> None:
     apply(first, on(1, enter_size, 1, 9.25))
     change = on(number, enter_size, 1 if number == 2 else 4, None)
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         apply(first, change)
     assert get_sizes(first) == {1: 9.25, 2: 8, 3: 7.5}
-    apply(first, change, confirmed=True)
+    apply(first, change, is_approved=True)
     assert get_sizes(first) == sizes
 
 
@@ -125,10 +125,10 @@ def test_changing_an_earlier_visits_confirmed_number_needs_confirmation(
     second = add_views(made, 4, later(ring()), 0)
     apply(second, on(3, enter_size, 8, None))  # Nobody has confirmed that one.
     before = get_sizes(first)
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         apply(second, on(row, enter_size, number, None))
     assert get_sizes(first) == before
-    apply(second, on(row, enter_size, number, None), confirmed=True)
+    apply(second, on(row, enter_size, number, None), is_approved=True)
     assert get_sizes(first)[number] == before[row]
 
 
@@ -137,7 +137,7 @@ def test_changing_a_later_visits_confirmed_number_needs_confirmation(made: Store
     second = add_views(made, 4, later(ring()), 0)
     apply(second, on(1, enter_size, 1, None))
     before = get_sizes(second)
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         apply(first, on(2, enter_size, 1, None, tag_id=TAG_ID))
     assert get_sizes(second) == before
 
@@ -148,10 +148,10 @@ def test_size_far_from_camera_size_is_confirmed_once(
 ) -> None:
     request = on(1, enter_size, 1, 9 + off_mm)
     if is_suspect:
-        with pytest.raises(ConfirmationRequiredError, match=r"measured 9\.00 mm"):
+        with pytest.raises(ApprovalRequiredError, match=r"measured 9\.00 mm"):
             apply(first, request)
         assert get_caliper_sizes(first) == {}
-    apply(first, request, confirmed=is_suspect)
+    apply(first, request, is_approved=is_suspect)
     assert get_caliper_sizes(first) == {1: 9 + off_mm}
 
 
@@ -309,7 +309,7 @@ def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second:
         on(3, match, 1),
         on(3, enter_size, 3, 9.5),
     ):
-        apply(second, request, confirmed=True)
+        apply(second, request, is_approved=True)
     rows, sheet = (
         second.now.load_list(TAG_ID).fruitlets,
         second.now.season.get_scan(TAG_ID, second.now.day).caliper_sheet,

@@ -163,7 +163,7 @@ def test_size_by_hand_stays_with_its_fruit_through_retakes(
         apply(circle(made, 4, spheres, pass_id), do(go_to, TAG_ID))
         assert get_hand_sizes(visit) == {0: 10.5} and len(read_counted(visit)) == 6
         assert get_numbers_by_id(visit)[0] == 6
-    apply(visit, on(6, enter_size, 2, None), confirmed=True)
+    apply(visit, on(6, enter_size, 2, None), is_approved=True)
     assert get_hand_sizes(visit) == {0: 10.5} and len(read_counted(visit)) == 6
 
 

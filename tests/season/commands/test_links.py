@@ -50,7 +50,7 @@ def measure_with_calipers(made: StoredWalk, day: int, spheres: Sequence[Sphere])
     visit = OpenVisit(made.store, made.visit(day))
     apply(visit, do(go_to, TAG_ID))
     for number, size_mm in enumerate(sorted((e.diameter_mm or 0 for e in spheres), reverse=True)):
-        apply(visit, do(enter_caliper, size_mm, number + 1), confirmed=True)
+        apply(visit, do(enter_caliper, size_mm, number + 1), is_approved=True)
     if not day:
         apply(visit, do(finish_calipers))
 
@@ -116,8 +116,8 @@ def test_sizes_by_hand_do_not_vouch_for_a_link(made: StoredWalk) -> None:
     second = scan(made, 4, later(ring()))
     third = scan(made, 8, OTHER)
     number = next(each for each in third.now.load_list(TAG_ID).fruitlets if each.refs).number
-    apply(third, on(number, enter_size, number, 13.0), confirmed=True)
+    apply(third, on(number, enter_size, number, 13.0), is_approved=True)
     apply(second, on(number, match, number))
-    apply(second, on(number, enter_size, number, 9.0), confirmed=True)
+    apply(second, on(number, enter_size, number, 9.0), is_approved=True)
     assert third.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     assert not any(list_rates(third))

@@ -23,7 +23,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.season.commands.captures import correct_tag, retake, start_again
-from fieldcam.season.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_last
@@ -129,9 +129,9 @@ def test_starting_again_discards_photos_and_statements_until_undone(made: Stored
     apply(visit, on(4, keep_hidden))
     apply(visit, one_more(7.0))
     before = read_counted(visit)
-    with pytest.raises(ConfirmationRequiredError):
+    with pytest.raises(ApprovalRequiredError):
         apply(visit, do(start_again))
-    apply(visit, do(start_again), confirmed=True)
+    apply(visit, do(start_again), is_approved=True)
     assert read_counted(visit) == {}
     assert list(read_list(visit.now.load_list(TAG_ID)).values()) == [(Presence.NOT_SEEN, None)] * 6
     apply(visit, do(undo_last))
@@ -189,7 +189,7 @@ def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: Stepped
     own = get_scan(walk, 12).views
     walk.send(do(go_to, TAG_ID))
     visit = OpenVisit(walk.harness.store, walk.harness.visit)
-    apply(visit, do(correct_tag, 12), confirmed=True)
+    apply(visit, do(correct_tag, 12), is_approved=True)
     walk.send(do(retake))
     assert get_scan(walk, 12).views == own
 

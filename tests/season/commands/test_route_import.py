@@ -8,7 +8,7 @@ from support.cli import Capture, run
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.season.commands.navigation import go_to_next_tree
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
@@ -46,9 +46,9 @@ def get_bloom_counts(setup: WalkSetup) -> dict[str, float | None]:
     return {tree.label: tree.bloom_clusters for tree in setup.get_state().trees}
 
 
-def import_with_confirmation(setup: WalkSetup, route: PlannedRoute) -> None:
+def import_with_approval(setup: WalkSetup, route: PlannedRoute) -> None:
     before = get_bloom_counts(setup)
-    with pytest.raises(SetupConfirmationError) as pending:
+    with pytest.raises(SetupApprovalError) as pending:
         setup.plan_route(route)
     assert get_bloom_counts(setup) == before
     pending.value.apply()
@@ -77,7 +77,7 @@ def test_counts_move_to_the_route_and_undo_restores_them(
 ) -> None:
     setup.set_trees(5)
     enter_bloom_counts(setup)
-    import_with_confirmation(setup, make_route(labels))
+    import_with_approval(setup, make_route(labels))
     assert get_bloom_counts(setup) == expected
     setup.undo()
     assert get_bloom_counts(setup) == FIVE_COUNTS
@@ -98,7 +98,7 @@ def test_counts_move_with_tags_only_if_unambiguous(
 ) -> None:
     setup.plan_route(make_route("AABC"))
     enter_bloom_counts(setup)
-    import_with_confirmation(setup, make_route(labels, first_tag))
+    import_with_approval(setup, make_route(labels, first_tag))
     assert get_bloom_counts(setup) == expected
 
 
@@ -106,7 +106,7 @@ def test_a_shorter_route_removes_tags_and_a_longer_one_restores_counts(setup: Wa
     setup.plan_route(make_route("ABC"))
     enter_bloom_counts(setup)
     setup.plan_route(make_route("ABC"))
-    import_with_confirmation(setup, make_route("AB"))
+    import_with_approval(setup, make_route("AB"))
     state = setup.get_state()
     assert (len(state.trees), state.clusters) == (2, 2)
     setup.plan_route(make_route("ABC"))

@@ -129,9 +129,9 @@ def test_count_of_zero_says_bare_until_fruit_is_seen(
     visit = open_visit(walk)
     before = visit.now.route
     for command in (do(enter_count, TAG_ID, visit.now.day, 0), do(undo_last)):
-        apply(visit, command, confirmed=True)
+        apply(visit, command, is_approved=True)
     assert visit.now.route == before
-    apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), confirmed=True)
+    apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), is_approved=True)
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 4
     assert open_visit(walk, 8).now.route.get_state(TAG_ID) is ScanState.BARE
     third = add_views(walk.harness.made, 8, later(ring(SIZES_MM)))
@@ -171,7 +171,7 @@ def test_advice_waits_while_empty_or_doubted_scans_could_change_it(
     assert (advise(360), advise(200)) == ((400, "none"), (400, "thin_again"))
     figures = re.findall(r"\d+", format_reason(make_report(360)))
     assert list(map(int, figures)) == [320, 400, *range(56, 70)]
-    apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), confirmed=True)
+    apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), is_approved=True)
     assert advise(360) == (320, "do_not_thin")
 
 
@@ -259,7 +259,7 @@ def test_one_retake_discards_all_of_an_empty_scan(walk: OrchardWalk) -> None:
 @pytest.mark.integration
 def test_count_after_a_new_loop_does_not_revive_what_was_called_bare(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
-    apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), confirmed=True)
+    apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), is_approved=True)
     walk.send(do(retake))
     circle(walk, CLUSTER)
     assert walk.state.fruitlets.needs_check and not read_counted(open_visit(walk))

@@ -45,7 +45,7 @@ def get_state(visit: OpenVisit) -> ScanState:
 
 def enter_sheet(visit: OpenVisit) -> None:
     for size_mm in SHEET_MM:
-        apply(visit, do(enter_caliper, size_mm), confirmed=True)
+        apply(visit, do(enter_caliper, size_mm), is_approved=True)
 
 
 def get_counted_sizes(visit: OpenVisit) -> tuple[float | None, ...]:
@@ -116,7 +116,7 @@ def test_sheet_stands_while_the_scan_is_unknown(made: StoredWalk, spheres: list[
 @pytest.mark.parametrize("first", [Answer.FALLEN, Answer.HIDDEN, 11.5])
 def test_part_of_a_sheet_does_not_count(made: StoredWalk, first: Answer | float) -> None:
     visit = go_back(made)
-    apply(visit, do(enter_caliper, first), confirmed=True)
+    apply(visit, do(enter_caliper, first), is_approved=True)
     assert (get_state(visit), read_counted(visit)) == (ScanState.TODO, {})
 
 

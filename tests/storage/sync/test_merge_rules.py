@@ -71,7 +71,7 @@ class Crew:
             if name in OTHER_ACTIONS:
                 OTHER_ACTIONS[name](self, n)
             for request in COMMANDS[name](n) if name in COMMANDS else ():
-                apply(self.visit, request, confirmed=True)
+                apply(self.visit, request, is_approved=True)
 
     def list_facts(self) -> Iterator[tuple[object, object]]:
         season = self.visit.now.season

@@ -265,7 +265,7 @@ def test_bloom_count_corrected_during_a_rename_counts(
     one.send(tmp_path / "inbox")
     two.pull(tmp_path / "inbox")
     with one.opened() as store:
-        import_route(store, block, PlannedRoute((PlannedStop("A", 1),), ()), confirmed=True)
+        import_route(store, block, PlannedRoute((PlannedStop("A", 1),), ()), is_approved=True)
     with two.opened() as store:
         for _ in range(20 if is_correction_later else 1):
             store.append(SettingChanged(block, bloom, 70.0, tree))

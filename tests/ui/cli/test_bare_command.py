@@ -45,7 +45,7 @@ def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
     monkeypatch.setattr(launcher, "is_terminal", lambda: True)
     monkeypatch.setattr(launcher, "load_verified_models", lambda data: None)
-    monkeypatch.setattr("fieldcam.ui.tui.launch.confirm_recovery", lambda error: False)
+    monkeypatch.setattr("fieldcam.ui.tui.launch.ask_to_recover", lambda error: False)
 
 
 @pytest.fixture
@@ -326,7 +326,7 @@ def test_recovery_is_confirmed_before_any_write(
         asked.append(error.message)
         return yes
 
-    monkeypatch.setattr("fieldcam.ui.tui.launch.confirm_recovery", may_recover)
+    monkeypatch.setattr("fieldcam.ui.tui.launch.ask_to_recover", may_recover)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert len(asked) == 1
     if yes:
@@ -354,7 +354,7 @@ def test_partly_copied_folder_needs_confirmation(
             walk.take(walk.visit(), tag)
     shutil.rmtree(data / "objects")
     before = read_files(data)
-    monkeypatch.setattr("fieldcam.ui.tui.launch.confirm_missing_images", lambda error: yes)
+    monkeypatch.setattr("fieldcam.ui.tui.launch.ask_to_ignore_missing_images", lambda error: yes)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert bool(opened) is yes
     if not yes:

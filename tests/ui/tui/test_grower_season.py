@@ -17,7 +17,7 @@ from support.screens import SMALL, settled, text_of
 
 from fieldcam._util import system
 from fieldcam.errors import InputError
-from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.season.queries.progress import BlockProgress, load_stored_progress
 from fieldcam.season.queries.spreadsheets import load_spreadsheets
 from fieldcam.storage.spreadsheets.blank_sheet import HEADER_ROW
@@ -249,7 +249,7 @@ def test_all_trees_of_a_block_are_not_taken_for_its_sample(data: Path) -> None:
     with open_store(data, DataKind.FIELD) as store:
         setup = WalkSetup(store)
         setup.create_block("Hollow")
-        with pytest.raises(SetupConfirmationError):
+        with pytest.raises(SetupApprovalError):
             setup.set_trees(1200)
         assert not setup.get_state().trees
 

@@ -270,7 +270,7 @@ def test_falls_lapse_with_the_retake_of_a_confirmed_list(made: StoredWalk) -> No
     check.press(Control.SAME, Control.CONFIRM)
     assert visit.now.load_list(TAG).count(Presence.FALLEN)
     check.press(Control.REOPEN)
-    apply(visit, do(retake), confirmed=True)
+    apply(visit, do(retake), is_approved=True)
     assert visit.now.route.get_state(TAG) is ScanState.TODO
     assert not visit.now.load_list(TAG).count(Presence.FALLEN)
 
@@ -282,7 +282,7 @@ def test_no_action_confirms_fruit_that_nobody_saw_confirmed(made: StoredWalk) ->
     check = open_check(visit)
     tap_sphere(check, NEIGHBORS[0])
     for request in do(finish_scan), do(step, 1):
-        apply(visit, request, confirmed=True)
+        apply(visit, request, is_approved=True)
     listed = check.listed
     assert (listed.outcome, listed.needs_check) == (ScanOutcome.UNKNOWN, True)
     assert not (listed.is_confirmed or list_rates(listed) or listed.count(Presence.FALLEN))

@@ -15,7 +15,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
 from fieldcam.ui.tui.app import WALK_BINDINGS
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
-from fieldcam.ui.tui.dialogs.basic import ConfirmDialog
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.keys import RESERVED_KEYS, read_keys
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
@@ -99,7 +99,7 @@ def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkStat
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("o", "enter", "enter", "n", "down", "enter")
-        assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
+        assert isinstance(driven.app.screen, YesNoDialog) and take_changes(driven) == []
         await driven.press("y", "y", "enter", "y")  # The scan is not complete.
         assert take_changes(driven) == [do(finish_scan)] * 2
 
@@ -141,6 +141,6 @@ def test_custom_keys_are_guarded_too(
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press(*keys.split())
-        assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
+        assert isinstance(driven.app.screen, YesNoDialog) and take_changes(driven) == []
 
     drive(SMALL, script, NO_IMAGES, own_keymap=custom.keymap)

@@ -18,7 +18,7 @@ from fieldcam.ui.tui.dialogs.walk import WalkQuestion
 from fieldcam.ui.tui.keys import list_key_commands
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.sound import Tune
-from fieldcam.workflows.walk.messages import ConfirmationRequested
+from fieldcam.workflows.walk.messages import ApprovalRequested
 
 pytestmark = pytest.mark.integration
 
@@ -45,7 +45,7 @@ def test_one_press_does_one_thing(key: str, times_s: tuple[float, ...], presses:
 @pytest.mark.parametrize("key", ["pagedown", "enter", None])
 def test_question_is_heard_and_ends_with_a_button_or_the_next_tag(key: str | None) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(AIM, ConfirmationRequested("Add another photo?", pytest.fail))
+        await driven.send(AIM, ApprovalRequested("Add another photo?", pytest.fail))
         assert isinstance(driven.app.screen, WalkQuestion) and driven.walk.preview == "automatic"
         await (driven.press(key) if key else driven.send(replace(AIM, tag_id=13)))
         assert isinstance(driven.app.screen, WalkScreen)

@@ -20,11 +20,11 @@ from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Setting
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import ConfirmDialog
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.workflows.walk.messages import DateConfirmationRequested
+from fieldcam.workflows.walk.messages import DateApprovalRequested
 from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
@@ -232,7 +232,7 @@ def test_a_route_that_moves_bloom_counts_is_confirmed_first(
         await driven.press("e")
         await choose(driven, Subject.ROUTE)
         await driven.type(str(route))
-        assert isinstance(driven.app.screen, ConfirmDialog) and not north.get_state().planned
+        assert isinstance(driven.app.screen, YesNoDialog) and not north.get_state().planned
         await driven.press("y")
 
     drive(SMALL, script, setup=north)
@@ -528,7 +528,7 @@ def test_walk_past_its_date_needs_confirmation(
 
     async def script(driven: AppDriver) -> None:
         clock.day = FIRST_DAY + timedelta(days=4)
-        await driven.send(AIM, DateConfirmationRequested(DateChange(FIRST_DAY, clock.day)))
+        await driven.send(AIM, DateApprovalRequested(DateChange(FIRST_DAY, clock.day)))
         driven.app.check_calendar()
         await driven.settle()
         question = (

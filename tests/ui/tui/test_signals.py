@@ -20,7 +20,7 @@ from textual.widgets import Static
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.ui.cli import main
 from fieldcam.ui.tui.base_app import BaseApp, run_to_answer
-from fieldcam.ui.tui.dialogs.startup import confirm_recovery
+from fieldcam.ui.tui.dialogs.startup import ask_to_recover
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.terminal import LINK, MAX_WAITING_WRITES
 
@@ -76,7 +76,7 @@ def test_screen_crash_is_logged(
 
 
 def test_signal_during_startup_prompt() -> None:
-    with Terminal(lambda: confirm_recovery(StorageError("Damaged."))) as terminal:
+    with Terminal(lambda: ask_to_recover(StorageError("Damaged."))) as terminal:
         terminal.wait_for("Recover")
         os.kill(terminal.pid, signal.SIGTERM)
         terminal.ended()

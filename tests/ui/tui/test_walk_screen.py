@@ -46,9 +46,9 @@ from fieldcam.ui.tui.widgets.basic import BigButton, PlainText
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
+    ApprovalRequested,
     CameraFailed,
     CameraReady,
-    ConfirmationRequested,
     Done,
     Refused,
     Saved,
@@ -142,7 +142,7 @@ def test_corrections_need_a_photo() -> None:
 def test_confirmation_ignores_keys_meant_for_walk() -> None:
     """Pressing Enter twice or Space once too often never accepts an unseen capture."""
     insisted: list[str] = []
-    doubt = ConfirmationRequested("Keep it anyway?", lambda: insisted.append("yes"))
+    doubt = ApprovalRequested("Keep it anyway?", lambda: insisted.append("yes"))
 
     async def script(driven: AppDriver) -> None:
         for answer in ("Y", "n", "escape"):
@@ -163,9 +163,7 @@ def test_confirmation_can_be_answered_by_mouse() -> None:
 
     async def script(driven: AppDriver) -> None:
         for button in range(2):
-            await driven.send(
-                AIM, ConfirmationRequested("Keep it?", lambda: insisted.append("yes"))
-            )
+            await driven.send(AIM, ApprovalRequested("Keep it?", lambda: insisted.append("yes")))
             await driven.pilot.click(driven.app.screen.query(BigButton)[button])
             await driven.settle()
             assert "Keep it?" not in driven.text
@@ -175,7 +173,7 @@ def test_confirmation_can_be_answered_by_mouse() -> None:
 
 
 def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
-    doubt = ConfirmationRequested("This photo has no verdict. Keep it anyway?", lambda: None)
+    doubt = ApprovalRequested("This photo has no verdict. Keep it anyway?", lambda: None)
 
     async def script(driven: AppDriver) -> None:
         saved = replace(AIM, shown=shown_with(tmp_path))
@@ -364,7 +362,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
             await driven.press(*step.split())
         while driven.walk.asked:
             with suppress(CommandRefusedError):
-                apply(view, driven.walk.asked.pop(0), confirmed=True)
+                apply(view, driven.walk.asked.pop(0), is_approved=True)
 
     async def script(driven: AppDriver) -> None:
         steps = ["view", "view", "click", "c y", "c h", "c down x", "c l", "r", "u", "u"] * 2

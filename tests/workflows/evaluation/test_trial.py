@@ -218,7 +218,7 @@ def test_struck_rows_still_count_against_the_camera(trial: Trial) -> None:
 def test_size_entered_in_the_app_keeps_its_row(trial: Trial) -> None:
     trial.scan(0, tags=[1])
     first, second, *_ = trial.open(0).now.load_list(1).fruitlets
-    apply(trial.open(0), on(1, enter_size, 1, second.diameter_mm, tag_id=1), confirmed=True)
+    apply(trial.open(0), on(1, enter_size, 1, second.diameter_mm, tag_id=1), is_approved=True)
     comparison = compare_block(trial.walk.season)
     (match,) = comparison.sizes
     assert (match.camera, match.calipers) == (first.diameter_mm, second.diameter_mm)

@@ -93,7 +93,7 @@ def test_a_photo_that_the_operator_kept_counts_whatever_its_verdict(
     if is_from_0_6_0:
         made.store.append(Kept(next(iter(made.season.captures))))
     else:
-        apply(visit, do(finish_scan), confirmed=True)
+        apply(visit, do(finish_scan), is_approved=True)
     reprocess(made, [DARK])
     assert list_used(visit) == [True]
 
@@ -108,6 +108,6 @@ def test_a_photo_that_the_operator_discarded_stays_so(made: StoredWalk) -> None:
 def test_starting_again_also_discards_the_views_that_the_app_left_out(made: StoredWalk) -> None:
     visit = photograph(made, [BLURRED, SHARP, SHARP])
     apply(visit, do(go_to, TAG_ID))
-    apply(visit, do(start_again), confirmed=True)
+    apply(visit, do(start_again), is_approved=True)
     reprocess(made, [SHARP] * 3)
     assert visit.now.route.get_state(TAG_ID) is ScanState.TODO

@@ -176,7 +176,7 @@ def farm(tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> It
     right = write_rig(tmp_path / "right.yml", TRUE, TRUE)
     wrong = write_rig(tmp_path / "wrong.yml", TRUE, WRONG)
     with small_store(tmp_path / "field") as store:
-        visit = OpenVisit(store, StoredWalk(store).visit(), is_confirmed=True)
+        visit = OpenVisit(store, StoredWalk(store).visit(), is_approved=True)
         made = Farm(store, visit, capsys, right, wrong)
         monkeypatch.setattr("fieldcam.worker.batch.local_pool", open_pool)
         monkeypatch.setattr("fieldcam.worker.analyzer.VisionBackend.measure_at", made.measure_at)

@@ -24,7 +24,7 @@ from fieldcam.types.state import CameraState
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
     Changed,
-    DateConfirmationRequested,
+    DateApprovalRequested,
     Done,
     Refused,
     Saved,
@@ -198,7 +198,7 @@ def test_capture_on_another_day_waits_for_confirmation(walk: WalkHarness) -> Non
     changes: list[DateChange | None] = [day]
     walk.start(another_day=lambda: changes[-1])
     for press in (SHOOT, lambda: walk.camera.press()):
-        doubt, _ = walk.after(press, DateConfirmationRequested)
+        doubt, _ = walk.after(press, DateApprovalRequested)
         assert doubt.day == day
     assert walk.captures == ()
     changes.append(None)

@@ -282,8 +282,8 @@ def send_confirmed(walk: SteppedWalk, request: Request) -> str | None:
     known = len(walk.events)
     walk.send(request)
     for each in walk.events[known:]:
-        if isinstance(each, messages.ConfirmationRequested):
-            each.confirm()
+        if isinstance(each, messages.ApprovalRequested):
+            each.approve()
             walk.settle()
     done = (each for each in walk.events[known:] if isinstance(each, messages.Done))
     return next((each.message for each in done), None)

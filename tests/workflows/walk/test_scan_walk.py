@@ -50,8 +50,8 @@ from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.walk import build_band
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
+    ApprovalRequested,
     Changed,
-    ConfirmationRequested,
     Done,
     Previewed,
     Refused,
@@ -140,7 +140,7 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
     assert [each.rate_mm_per_day for each in listed.fruitlets] == pytest.approx([GROWN / DAYS] * 6)
     second.after(do(finish_scan), Done)
     second.after(do(go_to, TAG), Done)
-    second.after(second.after(SHOOT, ConfirmationRequested)[0].confirm, Saved)
+    second.after(second.after(SHOOT, ApprovalRequested)[0].approve, Saved)
 
 
 @pytest.mark.parametrize("presence", [Presence.FALLEN, Presence.SEEN])
@@ -367,4 +367,4 @@ def test_shutter_does_not_guess_the_next_cluster_if_the_live_preview_shows_no_ta
     first.send(START_PREVIEW)
     first.listener.next(Previewed)
     scan_first_cluster(first)
-    assert first.after(SHOOT, ConfirmationRequested)[1].tag_id == TAG
+    assert first.after(SHOOT, ApprovalRequested)[1].tag_id == TAG

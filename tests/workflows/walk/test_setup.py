@@ -9,7 +9,7 @@ import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.season.commands.errors import DateChange, SetupConfirmationError
+from fieldcam.season.commands.errors import DateChange, SetupApprovalError
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.spreadsheets.routes import read_route
@@ -216,7 +216,7 @@ def test_implausible_numbers_need_confirmation(
 ) -> None:
     for value in (too_low, too_high):
         north.set_setting(setting, usual)
-        with pytest.raises(SetupConfirmationError) as pending:
+        with pytest.raises(SetupApprovalError) as pending:
             north.set_setting(setting, value)
         assert north.get_state().get_setting(setting) == usual
         pending.value.apply()

@@ -1,4 +1,4 @@
-"""General-purpose dialogs: confirmations, notices, text input, forms and choices."""
+"""General-purpose dialogs: approvals, notices, text input, forms and choices."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -71,7 +71,7 @@ class InfoDialog(Dialog[None]):
         self.dismiss()
 
 
-class ConfirmDialog(Dialog[bool]):
+class YesNoDialog(Dialog[bool]):
     """A yes or no question, answered with Y, or with N or Escape.
 
     Enter and the shutter keys are ignored because they may have been meant for the screen below.

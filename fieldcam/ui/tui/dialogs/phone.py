@@ -19,7 +19,7 @@ from fieldcam.types import Setting
 from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.videos import TAG_SIZE_REASON
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FolderDialog
 from fieldcam.workflows.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files
 from fieldcam.workflows.importing.requests import ImportRequest, Outcome
@@ -88,7 +88,7 @@ async def ask_for_block(
             is_phone=True,
             day=answers.parse_day(day, today) if day.strip() else None,
             tag_size_mm=None if size is None else _parse_size_mm(size),
-            is_size_confirmed=True,
+            is_size_approved=True,
         )
 
     if block and find_measured_tag_size_mm(load_block(data, block)):
@@ -108,7 +108,7 @@ async def ask_for_block(
         if request is None or request.block is None or request.tag_size_mm is None:
             return request
         doubt = check_tag_size_change(request.tag_size_mm, load_block(data, request.block))
-        if not doubt or await app.push_screen_wait(ConfirmDialog(doubt)):
+        if not doubt or await app.push_screen_wait(YesNoDialog(doubt)):
             return request
         block = request.block
         day = str(request.day or "")

@@ -9,12 +9,12 @@ from textual.app import App
 
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
-from fieldcam.season.commands.errors import SetupConfirmationError
+from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.trunks import check_load, parse_girth_mm
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FileDialog
 from fieldcam.ui.tui.dialogs.trees import TreeTable
 from fieldcam.ui.tui.text.setup import (
@@ -46,17 +46,17 @@ def apply_change(change: Change, submit: Callable[[Change], object]) -> messages
 
     Args:
         change: The change to apply.
-        submit: Queues the change again if it needed confirmation and the operator gave it.
+        submit: Queues the change again if it needed approval and the operator gave it.
     """
     try:
         return messages.Done(change())
-    except SetupConfirmationError as pending:
+    except SetupApprovalError as pending:
         apply = pending.apply
 
-        def confirm() -> None:
+        def approve() -> None:
             submit(apply)
 
-        return messages.ConfirmationRequested(f"{pending} Continue?", confirm)
+        return messages.ApprovalRequested(f"{pending} Continue?", approve)
     except InputError as refusal:
         return messages.Refused(str(refusal))
     except FieldcamError as error:
@@ -199,17 +199,17 @@ class SetupDialogs:
             fields = [day, product, Field("Rate, with unit")]
             self._ask_form("Thinning spray:", fields, self._make_spray_change)
 
-        def confirm_removal(index: int) -> None:
+        def ask_to_remove(index: int) -> None:
             spray = known[index]
 
             def answered(yes: bool | None) -> None:
                 if yes:
                     self.submit(partial(self.setup.remove_spray, spray))
 
-            self.app.push_screen(ConfirmDialog(f"Remove {format_spray(spray)}?"), answered)
+            self.app.push_screen(YesNoDialog(f"Remove {format_spray(spray)}?"), answered)
 
         lines = [f"{format_spray(spray)}   (press Enter to remove)" for spray in known]
-        self._ask_choice("Sprays", lines, "New spray", confirm_removal, ask_new)
+        self._ask_choice("Sprays", lines, "New spray", ask_to_remove, ask_new)
 
     def ask_visit_date(self) -> None:
         """Ask for a visit and its correct date."""
@@ -281,7 +281,7 @@ class SetupDialogs:
 
         def save(value: float | None, tree: TreeInfo | None) -> None:
             key = None if tree is None else tree.label
-            self.submit(partial(self.setup.set_setting, name, value, key, confirmed=True))
+            self.submit(partial(self.setup.set_setting, name, value, key, is_approved=True))
 
         self.app.push_screen(TreeTable(question, name, read, self.state, save))
 

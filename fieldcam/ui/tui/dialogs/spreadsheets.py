@@ -26,7 +26,7 @@ from fieldcam.storage.spreadsheets.ledger import IGNORE, LATERAL
 from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types.plausibility import format_setting_warning
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FileDialog
 from fieldcam.ui.tui.dialogs.setup import BLOOM, TABLE_SUFFIXES, TARGET
 from fieldcam.ui.tui.widgets.basic import PlainText, ScrollPanel, titled
@@ -184,7 +184,7 @@ async def _ask_unread(
                 return sheet
             case 1:
                 contents = (omission.contents for omission in summary.unread)
-                return replace(sheet, confirmed=sheet.confirmed.union(*contents))
+                return replace(sheet, ignored=sheet.ignored.union(*contents))
         dialog = ChoiceDialog("Which one?", [part[0].upper() + part[1:] for part in parts])
         if (index := await app.push_screen_wait(dialog)) is not None:
             question = f"What does {parts[index]} mean?"
@@ -269,7 +269,7 @@ async def _ask_crop(
         sheet = answer
         given = ((BLOOM, sheet.bloom_clusters), (TARGET, sheet.target_fruit))
         warning = " ".join(filter(None, (format_setting_warning(*setting) for setting in given)))
-        if not warning or await app.push_screen_wait(ConfirmDialog(f"{warning} Keep it?")):
+        if not warning or await app.push_screen_wait(YesNoDialog(f"{warning} Keep it?")):
             return sheet
 
 

@@ -58,13 +58,13 @@ class MissingImagesPrompt(StartupPrompt):
         self.exit(True)
 
 
-def confirm_recovery(problem: StorageError) -> bool:
+def ask_to_recover(problem: StorageError) -> bool:
     """Ask whether to recover the data folder, raising SignalInterrupt on a signal."""
     wanted = run_to_answer(RecoverPrompt(problem.message))
     return bool(wanted)
 
 
-def confirm_missing_images(problem: StorageError) -> bool:
+def ask_to_ignore_missing_images(problem: StorageError) -> bool:
     """Ask whether to continue with missing images, raising SignalInterrupt on a signal."""
     wanted = run_to_answer(MissingImagesPrompt(str(problem)))
     return bool(wanted)

@@ -47,7 +47,7 @@ class TreeTable(PromptDialog[None]):
         self._state = state
         self._save = save
         self._questioned: tuple[int, float | None] | None = None
-        """The row and implausible value that a second Enter confirms."""
+        """The row and implausible value that a second Enter approves."""
 
     def body(self) -> ComposeResult:
         """Yield the question, the table and the field for the selected tree."""

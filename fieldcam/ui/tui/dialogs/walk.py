@@ -1,4 +1,4 @@
-"""The dialogs of a walk: confirmations, counts by eye, and the date of a visit."""
+"""The dialogs of a walk: approvals, counts by eye, and the date of a visit."""
 
 from collections.abc import Callable
 from datetime import date
@@ -13,10 +13,10 @@ from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.types import EntryId
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.dialogs.basic import Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.workflows.walk.interface import Walk
-from fieldcam.workflows.walk.messages import ConfirmationRequested
+from fieldcam.workflows.walk.messages import ApprovalRequested
 from fieldcam.workflows.walk.setup import WalkSetup, format_day
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
@@ -24,7 +24,7 @@ Subject = tuple[int | None, EntryId | None, Stage | None]
 DATE_FIELD = Field("Date, such as 2026-05-19")
 
 
-class WalkQuestion(ConfirmDialog):
+class WalkQuestion(YesNoDialog):
     """A question that does not stop the walk. A remote's button or the next tag cancels it."""
 
 
@@ -45,22 +45,22 @@ def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
     app.push_screen(FormDialog(question, [Field("Fruitlets on the tree")], parse), answered)
 
 
-class Confirmations:
-    """A presenter of one confirmation dialog at a time."""
+class Approvals:
+    """A presenter of one approval dialog at a time."""
 
     def __init__(self, app: App[None], announce: Callable[[Notice], None]) -> None:
         self._app = app
         self._announce = announce
-        self._open: tuple[ConfirmDialog, Subject] | None = None
+        self._open: tuple[YesNoDialog, Subject] | None = None
         """The open dialog and its subject."""
 
-    def ask(self, request: ConfirmationRequested, state: WalkState | None) -> None:
-        """Ask for confirmation, and repeat the command if it is given."""
+    def ask(self, request: ApprovalRequested, state: WalkState | None) -> None:
+        """Ask for approval, and repeat the command if it is given."""
 
         def answered(yes: bool | None) -> None:
             self._open = None
             if yes:
-                request.confirm()
+                request.approve()
             elif yes is None:
                 self._announce(
                     Notice("The action was canceled because the photo's status changed.")
@@ -79,7 +79,7 @@ class Confirmations:
 
 
 def _get_subject(state: WalkState | None) -> Subject:
-    """Return the tag, capture ID and capture stage that a confirmation refers to."""
+    """Return the tag, capture ID and capture stage that an approval refers to."""
     if state is None:
         return None, None, None
     if state.shown is None:
@@ -118,19 +118,19 @@ class DatePrompts:
         self._announce = announce
         self._asking = False
 
-    def confirm_and_open_visit(self) -> None:
-        """Open a visit after confirming an implausible season or date."""
+    def ask_and_open_visit(self) -> None:
+        """Open a visit after asking about an implausible season or date."""
 
         def answered(yes: bool | None) -> None:
             if yes:
-                self._confirm_date()
+                self._ask_about_date()
             else:
                 self._announce(Notice("Choose or create a block for this season.", bad=True))
 
         if (warning := self._setup.get_season_warning()) is None:
-            self._confirm_date()
+            self._ask_about_date()
         else:
-            self._app.push_screen(ConfirmDialog(warning), answered)
+            self._app.push_screen(YesNoDialog(warning), answered)
 
     def ask_if_date_changed(self) -> None:
         """Ask whether to start a new visit if the date has changed and no question is open."""
@@ -149,9 +149,9 @@ class DatePrompts:
                 self._announce(Notice(f"{self._setup.keep_day()} {_format_correction_hint()}"))
 
         self._asking = True
-        self._app.push_screen(ConfirmDialog(format_date_question(day)), answered)
+        self._app.push_screen(YesNoDialog(format_date_question(day)), answered)
 
-    def _confirm_date(self) -> None:
+    def _ask_about_date(self) -> None:
         """Open today's visit, first asking for the right date if the clock is implausible.
 
         Every answer opens a visit.
@@ -176,4 +176,4 @@ class DatePrompts:
         if (warning := self._setup.get_clock_warning()) is None:
             self._open_visit(today, None)
         else:
-            self._app.push_screen(ConfirmDialog(warning), answered)
+            self._app.push_screen(YesNoDialog(warning), answered)

@@ -23,7 +23,7 @@ from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
+from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.start_options import Chosen, Task
 from fieldcam.ui.tui.text.walk import Band
@@ -284,7 +284,7 @@ class ImportScreen(FullScreen):
                 f"Use this pass of {format_day(row.strip.day)} in place of that of {names}? If that"
                 " is imported, it is withdrawn with your corrections to it."
             )
-            if not await self.app.push_screen_wait(ConfirmDialog(question)):
+            if not await self.app.push_screen_wait(YesNoDialog(question)):
                 return
         for conflict in conflicts:
             self._set_answer(conflict.key, partial(replace, is_left_out=True))

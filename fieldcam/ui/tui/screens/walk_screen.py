@@ -33,7 +33,7 @@ from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.scan import ScanPanel
 from fieldcam.workflows.walk.interface import Walk
-from fieldcam.workflows.walk.messages import ConfirmationRequested, Listener, Previewed
+from fieldcam.workflows.walk.messages import ApprovalRequested, Listener, Previewed
 from fieldcam.workflows.walk.previews import LIVE_S
 
 PROBLEM_S = 10.0
@@ -90,7 +90,7 @@ class WalkScreen(RoutePage, CheckingPage):
         Args:
             walk: The running walk.
             play: Is called whenever the band asks for something new.
-            ask: Receives the screen's own requests for confirmation.
+            ask: Receives the screen's own requests for approval.
             on_change: Is called whenever `view` or `notice` is replaced.
         """
         super().__init__(walk, None, on_change)
@@ -320,7 +320,7 @@ class WalkScreen(RoutePage, CheckingPage):
         state = self.state
         listed = state.fruitlets if state else FruitletList()
         if listed.used and listed.next_step not in (NextStep.DONE, NextStep.CONFIRM):
-            self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))
+            self._ask(ApprovalRequested("This scan is not complete. Finish it anyway?", finish))
         else:
             finish()
 

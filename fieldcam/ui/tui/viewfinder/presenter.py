@@ -25,7 +25,7 @@ from fieldcam.season.queries.strips import draw_close_up, format_remark
 from fieldcam.types import ImageU8
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.tui.appearance import FILLS, Tone
-from fieldcam.ui.tui.dialogs.basic import ConfirmDialog
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, format_count_question
 from fieldcam.ui.tui.keys import get_key_label
@@ -151,7 +151,7 @@ class PagePresenter:
 
     @property
     def is_prompting(self) -> bool:
-        """Whether the page waits for the answer to a prompt or a confirmation."""
+        """Whether the page waits for the answer to a prompt or a question."""
         return self._prompt is not None or isinstance(self.screen.app.screen, WalkQuestion)
 
     def handle_tap(self, tap: Tap) -> None:
@@ -519,7 +519,7 @@ def _show_band(band: Band) -> PageContent:
 
 
 def _describe_other_screen(screen: Screen[object], state: WalkState) -> Band:
-    if isinstance(screen, ConfirmDialog):
+    if isinstance(screen, YesNoDialog):
         return text.build_question_band(f"Answer on the laptop: {screen.question}")
     name = f"the {screen.TITLE} screen" if isinstance(screen, FullScreen) else "a menu or a dialog"
     return text.build_covered_band(state, name)
