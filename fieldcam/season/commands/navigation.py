@@ -8,7 +8,8 @@ from fieldcam.season.commands.errors import (
     ApprovalRequiredError,
     CommandRefusedError,
 )
-from fieldcam.season.commands.visit import FIRST_TREE, OpenVisit, VisitState
+from fieldcam.season.commands.location import FIRST_TREE, VisitState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.fruitlet_lists import NextStep

@@ -11,7 +11,8 @@ from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
 from fieldcam.errors import InputError
-from fieldcam.season.commands.visit import OpenVisit, VisitState
+from fieldcam.season.commands.location import VisitState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence

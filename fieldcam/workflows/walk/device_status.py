@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fieldcam.errors import CorruptResultError
-from fieldcam.season.commands.visit import estimate_capture_bytes
+from fieldcam.season.commands.disk_space import estimate_capture_bytes
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.captures import read_result
 from fieldcam.storage.store.store import open_read_only

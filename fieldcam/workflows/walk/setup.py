@@ -19,8 +19,8 @@ from fieldcam.growth.warnings import check_tree_settings
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.errors import CommandRefusedError, DateChange, SetupApprovalError
+from fieldcam.season.commands.location import find_last_walk
 from fieldcam.season.commands.undo import filter_undoable, revoke
-from fieldcam.season.commands.visit import find_last_walk
 from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Moment

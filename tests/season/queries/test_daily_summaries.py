@@ -13,8 +13,9 @@ from fieldcam.season.commands.checks import (
     confirm_list,
     remove,
 )
+from fieldcam.season.commands.disk_space import estimate_capture_bytes
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
+from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.season.queries.history import ClusterHistory, load_block_days, load_history
 from fieldcam.storage.journal.events import (
     Kept,

@@ -13,8 +13,9 @@ from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair,
 
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.fruitlets import mark_king
+from fieldcam.season.commands.location import find_last_walk
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.visit import OpenVisit, VisitReader, find_last_walk
+from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.season.queries.history import load_history
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import (

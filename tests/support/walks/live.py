@@ -13,8 +13,9 @@ from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.location import VisitState
 from fieldcam.season.commands.state import WalkState
-from fieldcam.season.commands.visit import VisitReader, VisitState
+from fieldcam.season.commands.visit import VisitReader
 from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal import season
 from fieldcam.types import (

@@ -33,7 +33,7 @@ from fieldcam.errors import (
     StorageError,
     WorkerStoppedError,
 )
-from fieldcam.season.commands.visit import find_last_walk
+from fieldcam.season.commands.location import find_last_walk
 from fieldcam.season.queries.export import list_accepted_captures
 from fieldcam.storage.formats.capture_folders import read_capture_folder
 from fieldcam.storage.formats.images import read_image

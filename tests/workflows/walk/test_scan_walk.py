@@ -27,12 +27,12 @@ from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.season.commands.captures import retake, write_note
 from fieldcam.season.commands.checks import confirm_list
+from fieldcam.season.commands.disk_space import TYPICAL_CAPTURE_BYTES
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject, run_if_current
 from fieldcam.season.commands.undo import undo_last
-from fieldcam.season.commands.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.types import (
     Action,

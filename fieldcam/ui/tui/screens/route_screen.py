@@ -19,9 +19,9 @@ from fieldcam._util.text import format_count, format_optional
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_last
-from fieldcam.season.commands.visit import format_unfinished
 from fieldcam.season.queries.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.types import ScanState, Stop
 from fieldcam.ui.tui.appearance import Tone

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.caliper_sheet import CaliperRow
+from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
-from fieldcam.season.commands.visit import format_unfinished
 from fieldcam.types import Presence
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.text.walk import Band, build_end_band

@@ -3,8 +3,8 @@
 from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_count
+from fieldcam.season.commands.route_text import format_tags, format_unfinished
 from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
-from fieldcam.season.commands.visit import format_tags, format_unfinished
 from fieldcam.types import Answer, Presence, ScanState, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
