@@ -5,12 +5,13 @@ from dataclasses import dataclass, replace
 from fieldcam._util.text import format_count
 from fieldcam.season.commands.route_text import format_tags, format_unfinished
 from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
-from fieldcam.types import Answer, Presence, ScanState, Status
+from fieldcam.types import Answer, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
+from fieldcam.ui.tui.scan_phase import ScanPhase, find_scan_phase
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.check import format_reason, format_tally, name_unsettled
 
@@ -46,7 +47,7 @@ def build_band(
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
     if (trouble := _find_trouble(state, unsaved, is_picture_lost)) is not None:
         return trouble
-    band = _describe_scan(state, cue)
+    band = _guide_aim(state, cue) or _find_activity(state) or _describe_scan(state, cue)
     if not is_paused:
         return band
     if band.is_result:
@@ -97,40 +98,34 @@ def format_progress(state: WalkState) -> str:
 
 
 def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
-    """Return the band of a walk that nothing stops."""
-    band = _guide_aim(state, cue) or _find_activity(state)
-    if band is not None:
-        return band
+    """Return the band for the phase of the current scan."""
     listed = state.fruitlets
-    shown = state.shown
-    if state.tag_id is None and shown is None:
-        return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
-    if listed.is_empty and listed.needs_check and state.scan_state is not ScanState.WAITING:
-        return build_check_band(listed)
-    if state.scan_state is ScanState.SKIPPED:
-        return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
-    if state.scan_state is ScanState.BARE:
-        sentence = f"This cluster has no fruit. {_format_next(state)}"
-        return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", bool(listed.used))
-    if listed.is_interrupted:
-        sentence = (
-            f"Circle tag {state.tag_id} again, or press {get_key_label('Enter')} to keep"
-            f" its {format_count(len(listed.used), 'view')}."
-        )
-        return Band(Tone.ASK, "○ INCOMPLETE", sentence)
-    views = [] if state.tag_id is None else state.season.get_scan(state.tag_id, state.day).views
-    if state.scan_state.is_due and any(view.has_unseen_warning for view in views):
-        sentence = f"An imported photo has a warning. Press {get_key_label('Enter')} to keep it."
-        return Band(Tone.ASK, "? CONFIRM", sentence)
-    if listed.is_confirmed and not listed.needs_check and state.scan_state.is_due:
-        sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
-        return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
-    is_by_hand = state.scan_state is ScanState.MEASURED and not listed.used
-    if is_by_hand or listed.next_step is NextStep.DONE:
-        return _announce_done(state)
-    if listed.next_step is NextStep.CONFIRM:
-        return build_check_band(listed)
-    return _ask_for_view(state, cue)
+    enter = get_key_label("Enter")
+    match find_scan_phase(state):
+        case ScanPhase.NO_CLUSTER:
+            return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
+        case ScanPhase.SKIPPED:
+            return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
+        case ScanPhase.BARE:
+            sentence = f"This cluster has no fruit. {_format_next(state)}"
+            has_photos = bool(listed.used)
+            return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", has_photos)
+        case ScanPhase.INTERRUPTED:
+            views = format_count(len(listed.used), "view")
+            sentence = f"Circle tag {state.tag_id} again, or press {enter} to keep its {views}."
+            return Band(Tone.ASK, "○ INCOMPLETE", sentence)
+        case ScanPhase.UNSEEN_WARNING:
+            sentence = f"An imported photo has a warning. Press {enter} to keep it."
+            return Band(Tone.ASK, "? CONFIRM", sentence)
+        case ScanPhase.OTHER_FRUIT:
+            sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
+            return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
+        case ScanPhase.NEEDS_VIEW:
+            return _ask_for_view(state, cue)
+        case ScanPhase.NEEDS_CHECK:
+            return build_check_band(listed)
+        case ScanPhase.DONE:
+            return _announce_done(state)
 
 
 def format_views(listed: FruitletList, is_live: bool = False) -> str:
@@ -266,10 +261,9 @@ def is_count_due(state: WalkState) -> bool:
 def _format_next(state: WalkState) -> str:
     """Say where to go from the current cluster."""
     route = state.route
-    here = state.route.find_stop(-1 if state.tag_id is None else state.tag_id)
-    if state.next_tag not in (None, state.tag_id) and (
-        stop := route.find_stop(state.next_tag or 0)
-    ):
+    here = None if state.tag_id is None else route.find_stop(state.tag_id)
+    stop = None if state.next_tag is None else route.find_stop(state.next_tag)
+    if stop is not None and stop.tag_id != state.tag_id:
         is_same = here is not None and here.tree == stop.tree
         tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
