@@ -108,6 +108,13 @@ class CheckView:
     steps: tuple[Action, ...] = ()
     """Two actions that can be repeated and store nothing: other views, or the circle's size."""
 
+    def list_buttons(self, limit: int, has_pixels: bool) -> list[Action]:
+        """Return the actions that get one of a terminal's buttons. The others have only a key."""
+        shown = {Control.REOPEN, Control.CLOSE_UPS} if has_pixels else {Control.REOPEN}
+        rare = [action for action in self.rare if action.control in shown]
+        actions = [*self.main, *self.others, *rare]
+        return [*actions[: limit - len(self.steps)], *self.steps]
+
     def find_action(self, control: Control) -> Action | None:
         """Return the action with a role, or None if none is offered."""
         actions = *self.main, *self.others, *self.rare, *self.steps

@@ -72,12 +72,7 @@ class CheckPanel(Vertical):
             set_titles(self._earlier_panel, format_day(view.earlier.shown.capture.day))
         self._draw(view, hint)
 
-        self._actions = [*view.main, *view.others]
-        for action in view.rare:
-            is_close_ups = action.control is Control.CLOSE_UPS and self.has_pixels
-            if is_close_ups or action.control is Control.REOPEN:
-                self._actions.append(action)
-        self._actions = self._actions[: MAX_BUTTONS - len(view.steps)] + list(view.steps)
+        self._actions = view.list_buttons(MAX_BUTTONS, self.has_pixels)
         for index, button in enumerate(self._buttons):
             button.display = index < len(self._actions)
         for button, action in zip(self._buttons, self._actions, strict=False):
