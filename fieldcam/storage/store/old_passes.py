@@ -36,8 +36,8 @@ class _Link(msgspec.Struct):
     link: int | None = None
 
 
-class _Copy(msgspec.Struct):
-    """What a view's result said about its pass."""
+class _OldResult(msgspec.Struct):
+    """The fields of a view's result that describe its whole pass."""
 
     fruitlets: list[_Link]
     joint_fit: _Fit | None = None
@@ -49,42 +49,36 @@ def convert_old_pass(results: Mapping[_Key, EncodedResult]) -> dict[_Key, Fitted
     Raises:
         msgspec.DecodeError: If a fit is malformed.
     """
-    fits: dict[str | None, dict[_Key, _Copy]] = {}
+    fits: dict[str | None, dict[_Key, _OldResult]] = {}
     for key, result in results.items():
-        copy = msgspec.json.decode(result.content, type=_Copy)
-        fits.setdefault(copy.joint_fit.id if copy.joint_fit else None, {})[key] = copy
+        old = msgspec.json.decode(result.content, type=_OldResult)
+        fits.setdefault(old.joint_fit.id if old.joint_fit else None, {})[key] = old
     parts: dict[_Key, FittedView] = {}
-    for copies in fits.values():
-        whole = _convert_fit([(results[key], copy) for key, copy in copies.items()])
-        parts |= {key: FittedView(whole, index) for index, key in enumerate(copies)}
+    for old_results in fits.values():
+        whole = _convert_fit([(results[key], old) for key, old in old_results.items()])
+        parts |= {key: FittedView(whole, index) for index, key in enumerate(old_results)}
     return parts
 
 
-def _convert_fit(stored: list[tuple[EncodedResult, _Copy]]) -> PassResult:
+def _convert_fit(stored: list[tuple[EncodedResult, _OldResult]]) -> PassResult:
     views = []
     linked: dict[int, dict[OutlineRef, Detection]] = {}
-    for index, (encoded, copy) in enumerate(stored):
+    for index, (encoded, old) in enumerate(stored):
         result = encoded.decoded
         outlines = tuple(
             replace(fruitlet, diameter_mm=None, sd_mm=None, range_mm=None, centroid_mm=None)
             for fruitlet in result.fruitlets
         )
-        fit = copy.joint_fit
-        place = None if fit is None else CameraPose(fit.rotation, fit.translation_mm)
-        views.append(PassView(result.tag, outlines, place))
-        for detection, said in zip(result.fruitlets, copy.fruitlets, strict=True):
-            if said.link is not None:
-                linked.setdefault(said.link, {})[OutlineRef(index, detection.id)] = detection
+        fit = old.joint_fit
+        pose = None if fit is None else CameraPose(fit.rotation, fit.translation_mm)
+        views.append(PassView(result.tag, outlines, pose))
+        for detection, old_fruitlet in zip(result.fruitlets, old.fruitlets, strict=True):
+            if old_fruitlet.link is not None:
+                linked.setdefault(old_fruitlet.link, {})[OutlineRef(index, detection.id)] = (
+                    detection
+                )
 
-    fruit = []
-    for track in linked.values():
-        ref, shown = max(track.items(), key=lambda ref: ref[1].diameter_mm is not None)
-        place = views[ref.view].place
-        if place is not None and shown.centroid_mm is not None:
-            bulge_mm = SURFACE_FRACTION * (shown.diameter_mm or TYPICAL_DIAMETER_MM) / 2
-            seen_mm = np.array(shown.centroid_mm) * (1 + bulge_mm / shown.centroid_mm[2])
-            x, y, z = ((seen_mm - place.translation_mm) @ np.array(place.rotation)).tolist()
-            fruit.append(PassFruit(tuple(track), (x, y, z), shown.diameter_mm, shown.sd_mm))
+    fruit = filter(None, (_convert_track(track, views) for track in linked.values()))
     first = stored[0][0].decoded
     return PassResult(
         tuple(views),
@@ -97,3 +91,20 @@ def _convert_fit(stored: list[tuple[EncodedResult, _Copy]]) -> PassResult:
         software_version=first.software_version,
         processor=first.processor,
     )
+
+
+def _convert_track(
+    track: Mapping[OutlineRef, Detection], views: list[PassView]
+) -> PassFruit | None:
+    """Return the fruit that some linked detections show, or None if it has no position."""
+    ref = max(track, key=lambda ref: track[ref].diameter_mm is not None)
+    detection = track[ref]
+    pose = views[ref.view].place
+    if pose is None or detection.centroid_mm is None:
+        return None
+    # The stored centroid is that of the visible surface, and the center is farther along its ray.
+    surface_to_center_mm = SURFACE_FRACTION * (detection.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+    centroid_mm = np.array(detection.centroid_mm)
+    center_mm = centroid_mm * (1 + surface_to_center_mm / centroid_mm[2])
+    x, y, z = ((center_mm - pose.translation_mm) @ np.array(pose.rotation)).tolist()
+    return PassFruit(tuple(track), (x, y, z), detection.diameter_mm, detection.sd_mm)
