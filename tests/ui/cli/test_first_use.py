@@ -166,7 +166,7 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
     for seed in SEEDS:
         first, second = (pair_with_truth(data, seed, day, captures[seed, day]) for day in (0, DAYS))
         for row, true in (*first, *second):
-            limit_mm = max(SIZE_MM, 2 * (row.sd_mm or 0))
+            limit_mm = min(max(SIZE_MM, 2 * (row.sd_mm or 0)), 1.0)
             assert row.diameter_mm == pytest.approx(true.diameter_mm, abs=limit_mm)
         before_mm = {each.id: each.diameter_mm for each in captures[seed, 0].truth.target}
         for row, true in second:

@@ -45,14 +45,14 @@ def test_swing_of_the_card_is_estimated_and_widens_the_error() -> None:
     assert fitted.geometry.swing_sd[1] == pytest.approx(4, rel=0.3)
     assert min(e.scale_sd for e in fitted.fruit) > 2 * max(e.scale_sd for e in calm.fruit)
     for size, true_mm in zip(sizes, DIAMETERS_MM, strict=True):
-        assert size.sd_mm and size.diameter_mm == pytest.approx(true_mm, abs=2 * size.sd_mm)
+        assert size.sd_mm and size.diameter_mm == pytest.approx(true_mm, abs=min(2 * size.sd_mm, 1))
 
 
 @pytest.mark.integration
 def test_error_of_a_one_way_arc_allows_for_the_drift_of_the_card() -> None:
     _, sizes = measure(film(np.linspace(-1.2, 1.2, 9), drift_mm=8))
     for size, true_mm in zip(sizes, DIAMETERS_MM, strict=True):
-        assert size.sd_mm and size.diameter_mm == pytest.approx(true_mm, abs=2 * size.sd_mm)
+        assert size.sd_mm and size.diameter_mm == pytest.approx(true_mm, abs=min(2 * size.sd_mm, 1))
 
 
 @pytest.mark.integration
