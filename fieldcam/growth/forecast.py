@@ -28,7 +28,6 @@ from fieldcam.growth.counts import check_counts
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
 from fieldcam.growth.rates import (
-    CUTOFF_FRACTION,
     MAX_MM_PER_DAY,
     NOISE,
     REFERENCE_COUNT,
@@ -40,6 +39,7 @@ from fieldcam.growth.reference import (
     LEADERS,
     SLOW_MM_PER_DAY,
     Reference,
+    compute_cutoffs,
     compute_reference_rates,
     list_plausible_rules,
 )
@@ -255,7 +255,7 @@ class _Sample:
             weights = clusters[:, self.cluster]
             rate_weights = weights[:, self.is_rated] * self.in_reference * self.reference_weight
             references, _ = compute_reference_rates(rates[None], rate_weights, rule)
-            persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
+            persists = rates > compute_cutoffs(references)[:, None]
             factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
             probabilities = self.estimate_persistence(persists, weights, factors)
             if self.later_source.is_camera:

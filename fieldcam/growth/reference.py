@@ -42,7 +42,12 @@ class Reference:
     @property
     def cutoff_mm_per_day(self) -> float:
         """The rate that a fruitlet must exceed to persist. It is never negative."""
-        return CUTOFF_FRACTION * max(self.rate_mm_per_day, 0.0)
+        return float(compute_cutoffs(self.rate_mm_per_day))
+
+
+def compute_cutoffs(reference_rates: Floats | float) -> Floats:
+    """Return the rates to exceed for (...) reference rates in mm/day (Greene et al. 2013)."""
+    return np.asarray(CUTOFF_FRACTION * np.maximum(reference_rates, 0.0))
 
 
 def compute_reference_rates(
@@ -84,7 +89,7 @@ def list_plausible_rules(rates: Floats) -> list[Assumption]:
     top20 = Assumption.REFERENCE_TOP20
     growing = Assumption.REFERENCE_GROWING
     fastest = np.sort(rates)[-REFERENCE_COUNT:]
-    cutoff = CUTOFF_FRACTION * fastest.mean()
+    cutoff = compute_cutoffs(fastest.mean())
     if cutoff <= 0:
         return [top20]
     near, above = np.histogram(rates, cutoff * np.array([0.75, 1.25, 1.75]))[0]

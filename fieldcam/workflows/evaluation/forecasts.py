@@ -11,8 +11,8 @@ from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import Forecast, compute_forecast
-from fieldcam.growth.rates import CUTOFF_FRACTION, judge_growth
-from fieldcam.growth.reference import compute_reference_rates
+from fieldcam.growth.rates import judge_growth
+from fieldcam.growth.reference import compute_cutoffs, compute_reference_rates
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
 from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.storage.store.seasons import StoredSeason
@@ -199,7 +199,7 @@ def _resample(forecast: Forecast, weights_by_tag: dict[int, Floats]) -> Floats:
     rule = Assumption.REFERENCE_TOP20
     reference, _ = compute_reference_rates(rates, np.ones(len(rates)), rule)
     references, _ = compute_reference_rates(rates[None], weights[:, is_rated], rule)
-    cutoffs = forecast.reference.cutoff_mm_per_day + CUTOFF_FRACTION * (references - reference)
+    cutoffs = compute_cutoffs(forecast.reference.rate_mm_per_day + references - reference)
     persistence = np.tile([fruit.persistence or 0.0 for fruit in fruitlets], (len(weights), 1))
     persistence[:, is_rated] = rates > cutoffs[:, None]
     persisting = (weights * persistence).sum(axis=1)
