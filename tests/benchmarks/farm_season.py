@@ -81,6 +81,12 @@ def make_season(data: Path) -> None:
         store.append(events.WalkOpened(block, visit))
 
 
+def restore_old_format(data: Path) -> None:
+    """Let the base open a folder that this version has written. All of its events are old ones."""
+    marker = json.loads((data / MARKER_NAME).read_bytes())
+    (data / MARKER_NAME).write_text(json.dumps(marker | {"schema": min(READABLE_FORMATS)}))
+
+
 def time_until(terminal: Terminal, text: str, started_s: float) -> float:
     while text not in ESCAPE.sub("", terminal.seen):
         assert perf_counter() - started_s < 30, ESCAPE.sub("", terminal.seen)[-2000:]
@@ -92,6 +98,8 @@ def measure(checkout: Checkout, data: Path) -> Run:
     """Return the times of opening the season, of walking on and of a forecast."""
     with small_store(data) as store:
         store.append(events.Moved(list(store.choose_season(None).days)[-1], TAGS[0]))
+    if checkout is not CURRENT:
+        restore_old_format(data)
     os.environ["FIELDCAM_IMAGES"] = "blocks"  # This terminal would not answer the app's query.
     config = data.with_name("config")
     os.environ["XDG_CONFIG_HOME"] = str(config)
@@ -123,9 +131,7 @@ def compare_with(base: Checkout, run_count: int) -> list[Outcome]:
         builds = []
         for checkout, data in seasons.items():
             make_season(data)
-            marker = json.loads((data / MARKER_NAME).read_bytes())
-            # Its events are old ones, so the base can read them too.
-            (data / MARKER_NAME).write_text(json.dumps(marker | {"schema": min(READABLE_FORMATS)}))
+            restore_old_format(data)
             builds.append(pool.submit(checkout.run_workload, "build_tables", data))
         for build in builds:
             build.result()
