@@ -421,3 +421,13 @@ def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
         assert driven.read("#message") == ""
 
     drive(SMALL, script)
+
+
+def test_last_photo_is_not_promised_while_it_is_being_measured(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM, live_frame())
+        assert "will appear" in driven.text
+        await driven.send(replace(AIM, shown=shown_with(tmp_path)), live_frame())
+        assert "will appear" not in driven.text and "being measured" in driven.text
+
+    drive(LARGE, script)

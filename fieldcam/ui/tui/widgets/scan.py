@@ -16,6 +16,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.season.commands.state import Stage
 from fieldcam.season.queries.strips import format_remark
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
@@ -224,11 +225,16 @@ class ScanPanel(Horizontal):
         if view.last is not None:
             self._side.draw(sketch_photo(view.last, Tone.BUSY))
             set_titles(self._side_panel, f"Last visit, {format_day(view.last.capture.day)}")
-        elif photo is None or photo.shown.result is not None:
-            is_free = title == "Live"
-            hint = "A photo will appear here." if is_free else "There is no earlier visit."
-            self._side.draw(photo if is_free else None, hint)
-            set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
+        elif view.live is None:
+            self._side.draw(None, "There is no earlier visit.")
+            set_titles(self._side_panel, "Last visit")
+        else:
+            # Drawing each view as it is saved would delay the list.
+            if photo is not None and photo.shown.stage is Stage.ANALYZING:
+                self._side.draw(None, "The last photo is being measured.")
+            else:
+                self._side.draw(photo, "A photo will appear here.")
+            set_titles(self._side_panel, "Last photo")
 
     def _show_map(self, directions: DirectionMap | None) -> None:
         self.set_class(directions is not None, "-mapping")
