@@ -99,6 +99,7 @@ class Hand:
 def attach_camera(driver: Driver, video: Path, hand: Hand) -> Iterator[dict[str, str]]:
     """Emulate a camera that sees a video, and yield the variables with which to find it."""
     frames = read_frames(video)
+    cv2.setNumThreads(1)  # Its idle threads would spin after each of the emulator's frames.
     if driver is Driver.RIG:
         halves = (np.hsplit(frame[..., ::-1], 2) for frame in frames)
         pairs = [(mosaic(left), mosaic(right)) for left, right in halves]

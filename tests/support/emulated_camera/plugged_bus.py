@@ -22,7 +22,8 @@ from .usbfs import WHOLE, UsbfsFile
 PRELOAD = Path("/usr/lib/x86_64-linux-gnu/libumockdev-preload.so.0")
 USBFS_BYTES = 16 << 20
 """Linux's default memory limit for all transfers in flight."""
-_POLL_S = 0.005
+_POLL_S = 0.04
+"""How often idle devices advance. Each transfer advances them too."""
 
 
 def find_unsupported_reason() -> str | None:

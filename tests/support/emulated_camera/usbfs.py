@@ -24,10 +24,8 @@ _FAILED = 0xFFFF_FFFF_FFFF_FFFF
 _USB = ord("U")
 _SPEEDS = {Speed.HIGH: 3, Speed.SUPER: 5}
 """Values of `enum usb_device_speed`."""
-_PAUSE_S = 0.0005
-"""The preload's device files are always ready to poll; without this libusb would spin."""
-_LONG_PAUSE_S = 0.002
-_ASKED_ANYWAY, _IMPATIENT = 2, 40
+_PAUSES_S = (0.0, 0.0, 0.001, 0.002, 0.004)
+"""The preload's device files are always ready to poll; without these libusb would spin."""
 WHOLE, IN_PIECES = 0x1F, 0x13
 """Capabilities: a long transfer is one URB, or one for every 16 KiB."""
 
@@ -145,8 +143,7 @@ class UsbfsFile(threading.Thread):
         """
         if not self._bus.is_plugged(self._plugged):
             return -errno.ENODEV
-        if self._asked_in_vain >= _ASKED_ANYWAY:
-            pause_s = _PAUSE_S if self._asked_in_vain < _IMPATIENT else _LONG_PAUSE_S
+        if pause_s := _PAUSES_S[min(self._asked_in_vain, len(_PAUSES_S) - 1)]:
             with self._bus.changed:
                 self._bus.changed.wait(pause_s)
         self._asked_in_vain += 1
