@@ -170,8 +170,10 @@ class FieldcamApp(BaseApp[None]):
         """Set up the keys and timers, then open the Start screen, the walk or its setup."""
         if self._date_prompts is not None:
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
-        # The footer lists remapped keys last, so all are remapped in order to keep their order.
-        defaults = {binding.id: binding.key for binding in WALK_BINDINGS if binding.id}
+        # The footer lists remapped keys last, so all of its keys are remapped to keep their order.
+        # Textual applies the keymap several times for each key press, so it has no others.
+        shown = (binding for binding in WALK_BINDINGS if binding.show)
+        defaults = {binding.id: binding.key for binding in shown if binding.id}
         self.shutter_keys = join_shutter_keys(self.custom_keymap.get("capture", ""))
         self.set_keymap({**defaults, **self.custom_keymap, "capture": self.shutter_keys})
         set_key_labels(WALK_BINDINGS, self.custom_keymap)

@@ -131,7 +131,7 @@ def test_check_gives_way_to_aiming_unless_a_step_is_open(incomplete: Revisited) 
             await driven.send(state)
             await driven.press(*key.split())
             await driven.send(live_frame(guide, TAG))
-            assert driven.app.screen.has_class("-checking") == is_checking
+            assert driven.app.screen.query_one("CheckPanel").display == is_checking
 
     moving = incomplete.state
     ended = conclude(incomplete)

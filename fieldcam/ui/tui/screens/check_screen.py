@@ -93,10 +93,10 @@ class CheckingPage(Page):
     def show_check(self, view: CheckView | None) -> None:
         """Display a check, or hide its panel for None."""
         self.check_view = view
-        self.set_class(view is not None, "-checking")
+        panel = self.query_one(CheckPanel)
+        panel.display = view is not None
         if view is None:
             return
-        panel = self.query_one(CheckPanel)
         hint = "↑↓ select a fruit"
         if not (panel.has_pixels or self._is_watched):
             hint = format_picture_hint(self.has_class("-wide"))

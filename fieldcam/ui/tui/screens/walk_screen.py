@@ -279,8 +279,10 @@ class WalkScreen(RoutePage, CheckingPage):
             self.query_one(BandPanel).show(check.band, check.tally)
         else:
             self.query_one(BandPanel).show(band, tally)
+        scan_panel = self.query_one(ScanPanel)
+        scan_panel.display = check is None
         if check is None:
-            self.query_one(ScanPanel).show(view, self._is_watched)
+            scan_panel.show(view, self._is_watched)
         offered = check is None, view.can_check, state.shown is None
         if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
             self._offered = offered

@@ -237,7 +237,9 @@ class ScanPanel(Horizontal):
             set_titles(self._side_panel, "Last photo")
 
     def _show_map(self, directions: DirectionMap | None) -> None:
-        self.set_class(directions is not None, "-mapping")
+        # A class on this panel would have Textual restyle all of it, which delays a key.
+        self._map.display = directions is not None
+        self._side_panel.set_class(directions is not None, "-replaced")
         if directions is not None:
             rows = 5 if self.screen.has_class("-short") else 9
             self._map.show(directions, rows)
