@@ -8,7 +8,8 @@ also shows which way the camera went, and how far.
 import math
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import cast
 
 import cv2
@@ -55,13 +56,33 @@ MAX_DEG_PER_PARALLAX = 2500.0
 """Foliage gives 400 to 1500° per image width of parallax. Far more is an error, as wind causes."""
 
 
+@dataclass(frozen=True, eq=False)
+class FlowImage:
+    """An (h, w) image, with what the optical flow needs of it in each of its comparisons."""
+
+    gray: ImageU8
+
+    @cached_property
+    def small(self) -> ImageU8:
+        """The image at the width of the flow, with lifted shadows so that dark leaves count."""
+        height = max(round(len(self.gray) * FLOW_WIDTH_PX / self.gray.shape[1]), 1)
+        small = cv2.resize(self.gray, (FLOW_WIDTH_PX, height), interpolation=cv2.INTER_AREA)
+        return np.asarray(cv2.LUT(small, SHADOW_CURVES[0]), np.uint8)
+
+    @cached_property
+    def corners_px(self) -> Floats:
+        """The (N, 1, 2) corners of `small`."""
+        corners = cast("Floats | None", cv2.goodFeaturesToTrack(self.small, MAX_CORNERS, 0.005, 7))
+        return np.empty((0, 1, 2), np.float32) if corners is None else corners
+
+
 class PreviewSequence:
     """An analyzer of one camera's previews, each of which builds on those before it."""
 
     def __init__(self, finds_motion: bool = True) -> None:
         self._finds_motion = finds_motion
-        self._before: ImageU8 | None = None
-        self._keyframe: ImageU8 | None = None
+        self._before: FlowImage | None = None
+        self._keyframe: FlowImage | None = None
         """The last image before the motion was lost, until it is matched or a tag is aimed at."""
         self._keyframe_age = 0
         self._quiet_previews = 0
@@ -89,17 +110,18 @@ class PreviewSequence:
         seen = PreviewResult(tags, camera)
         has_other_tag = any(tag is not seen.aimed for tag in tags)
         self._quiet_previews = 0 if has_other_tag else self._quiet_previews + 1
-        if self._before is not None and self._before.shape == gray.shape:
-            seen = replace(seen, motion=estimate_motion(self._before, gray, camera, tags))
-            seen = replace(seen, relocalization=self._relocalize(gray, seen))
+        image = FlowImage(gray)
+        if self._before is not None and self._before.gray.shape == gray.shape:
+            seen = replace(seen, motion=estimate_motion(self._before, image, camera, tags))
+            seen = replace(seen, relocalization=self._relocalize(image, seen))
         else:
             self._keyframe = None
         if self._finds_motion:
-            self._before = gray
+            self._before = image
         self._hints.append(None if seen.aimed is None else _hint_at(seen.aimed))
         return seen
 
-    def _relocalize(self, gray: ImageU8, seen: PreviewResult) -> Relocalization | None:
+    def _relocalize(self, image: FlowImage, seen: PreviewResult) -> Relocalization | None:
         """Keep the image before a loss of the motion, and return a later image's match with it."""
         self._keyframe_age += 1
         if self._keyframe is None and seen.motion is None:
@@ -109,7 +131,7 @@ class PreviewSequence:
             self._keyframe = None
         if self._keyframe is None or self._keyframe is self._before:
             return None
-        motion = estimate_motion(self._keyframe, gray, seen.calibration, seen.tags)
+        motion = estimate_motion(self._keyframe, image, seen.calibration, seen.tags)
         if motion is None or not motion.is_certain:
             return None
         self._keyframe = None
@@ -122,24 +144,25 @@ def _hint_at(tag: TagPose) -> TagHint:
 
 
 def estimate_motion(
-    before: ImageU8, after: ImageU8, camera: Calibration | None = None, tags: Sequence[TagPose] = ()
+    before: FlowImage,
+    after: FlowImage,
+    camera: Calibration | None = None,
+    tags: Sequence[TagPose] = (),
 ) -> ImageMotion | None:
-    """Estimate the motion between two (h, w) images, or return None if they do not overlap.
+    """Estimate the motion between two images, or return None if they do not overlap.
 
     Corners are tracked by Lucas and Kanade's method. The parallax is what remains of their flow
     after a homography, which explains any rotation of the camera. The turn needs the `camera`,
     at any resolution. A rough focal length is enough. The `tags` of the second image are ignored,
     because a card swings, and its strong corners would outvote the cluster.
     """
-    first, second = _shrink(before), _shrink(after)
-    found = cv2.goodFeaturesToTrack(first, MAX_CORNERS, 0.005, 7)
-    if found is None or len(found) < MIN_CORNERS:
+    if len(before.corners_px) < MIN_CORNERS:
         return None
-    start, end = _match_corners(first, second, np.asarray(found, np.float32))
+    start, end = _match_corners(before.small, after.small, before.corners_px)
     is_coherent = _find_coherent(start, end)
     if is_coherent.sum() < MIN_COHERENT_CORNERS:
         return None
-    scale = FLOW_WIDTH_PX / after.shape[1]
+    scale = FLOW_WIDTH_PX / after.gray.shape[1]
     for tag in tags:
         radius_px = CARD_RADIUS * max(
             math.dist(tag.center_px, corner_px) for corner_px in tag.corners_px
@@ -155,7 +178,7 @@ def estimate_motion(
     if homography is None:
         return None
     turned = cv2.perspectiveTransform(start[None], homography)[0]
-    from_center_px = np.linalg.norm(start - np.array(first.shape[::-1]) / 2, axis=1)
+    from_center_px = np.linalg.norm(start - np.array(before.small.shape[::-1]) / 2, axis=1)
     nearest = np.argsort(from_center_px)
     central = nearest[is_coherent[nearest]][:CENTER_CORNERS]
     # Leaves at other depths slide past a cluster that stays in place. Only the shift that most
@@ -194,13 +217,6 @@ def _estimate_turn_deg(
     rotation = max(cv2.decomposeEssentialMat(essential[:3])[:2], key=np.trace)
     right_rad, down_rad = np.array(pan) * FLOW_WIDTH_PX / focal_px
     return np.degrees(cv2.Rodrigues(rotation)[0].ravel() - (-down_rad, right_rad, 0))
-
-
-def _shrink(gray: ImageU8) -> ImageU8:
-    """Reduce an image to the width of the flow, and lift its shadows so that dark leaves count."""
-    height = max(round(len(gray) * FLOW_WIDTH_PX / gray.shape[1]), 1)
-    small = cv2.resize(gray, (FLOW_WIDTH_PX, height), interpolation=cv2.INTER_AREA)
-    return np.asarray(cv2.LUT(small, SHADOW_CURVES[0]), np.uint8)
 
 
 def _match_corners(first: ImageU8, second: ImageU8, corners: Floats) -> tuple[Floats, Floats]:

@@ -19,7 +19,7 @@ from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, ImageU8, Preview
 from fieldcam.types.aiming import ImageMotion
 from fieldcam.types.state import WorkerConfig
-from fieldcam.vision.previews import PreviewSequence, estimate_motion
+from fieldcam.vision.previews import FlowImage, PreviewSequence, estimate_motion
 from fieldcam.worker.previews import PreviewProcess
 
 RANGE_MM = 440.0
@@ -108,13 +108,13 @@ def make_scene(near_px: int = 0, far_px: int = 0, seed: int = 0) -> ImageU8:
 
 @pytest.mark.parametrize("shift_px", [0, 1, 4, 20])
 def test_pan_has_no_parallax(shift_px: int) -> None:
-    motion = estimate_motion(make_scene(), make_scene(shift_px, shift_px))
+    motion = estimate_motion(FlowImage(make_scene()), FlowImage(make_scene(shift_px, shift_px)))
     assert motion is not None and motion.parallax < RESTING_PARALLAX
     assert motion.pan == pytest.approx((shift_px / 360, 0), abs=0.001)
 
 
 def test_layers_that_slide_past_each_other_have_parallax() -> None:
-    motion = estimate_motion(make_scene(), make_scene(0, 4))
+    motion = estimate_motion(FlowImage(make_scene()), FlowImage(make_scene(0, 4)))
     assert motion is not None and motion.parallax > 2 * RESTING_PARALLAX
 
 
@@ -133,15 +133,15 @@ def film_specks(yaw_deg: float, rise_deg: float, camera: Calibration) -> ImageU8
 def test_circling_gives_its_turn(yaw_deg: float, rise_deg: float) -> None:
     camera = Calibration(360, 270, 430.0, 180.0, 135.0, 60.0)
     before, after = film_specks(0, 0, camera), film_specks(yaw_deg, rise_deg, camera)
-    motion = estimate_motion(before, after, camera)
+    motion = estimate_motion(FlowImage(before), FlowImage(after), camera)
     assert motion is not None
     assert motion.turn_deg == pytest.approx((rise_deg, yaw_deg, 0), abs=1.5)
 
 
 def test_another_scene_or_a_blank_image_has_no_motion() -> None:
     blank = np.zeros((270, 360), np.uint8)
-    assert estimate_motion(make_scene(), make_scene(seed=1)) is None
-    assert estimate_motion(blank, blank) is None
+    assert estimate_motion(FlowImage(make_scene()), FlowImage(make_scene(seed=1))) is None
+    assert estimate_motion(FlowImage(blank), FlowImage(blank)) is None
 
 
 @pytest.mark.parametrize("is_same_place", [True, False])

@@ -123,7 +123,9 @@ class DecodedFrame:
         rows: cv2.typing.MatLike = self.pixels[::step, : mode.half_px[0]]
         if mode.fourcc != "MJPG":
             rows = cv2.cvtColor(rows, cv2.COLOR_YUV2RGB_YUYV)
-        left = np.ascontiguousarray(rows[:, ::step], np.uint8)
+        # NumPy would take four times as long to copy every third pixel.
+        columns = cv2.resize(rows, None, fx=1 / step, fy=1, interpolation=cv2.INTER_NEAREST)
+        left = np.asarray(columns, np.uint8)
         return Preview(left, step, None, mode.half_px, self.frame.timestamp_s)
 
 
