@@ -12,8 +12,6 @@ MAX_THREADS = 16
 IMPORT_WORKER_CORES, IMPORT_WORKER_BYTES = 2, 1_500_000_000
 """The needs of one subprocess that reads videos and one that analyzes their passes."""
 BATCH_WORKER_BYTES = 750_000_000
-LIVE_VIEW_NICENESS = 3
-"""The response to a key comes first, but the live view comes before the networks."""
 BACKGROUND_NICENESS = 5
 """The priority of work that yields to the keys and the live view: a third of a normal share.
 
@@ -55,12 +53,10 @@ def count_threads(workers: int = 1) -> int:
 def count_walk_threads() -> int:
     """Return the number of threads for a walk's analysis, which leaves a core to the live view.
 
-    With only two cores, it takes both. Its priority is lower, so the live view still comes first.
+    That holds for two cores too. A network's threads wait for each other, so one that the live view
+    has displaced wastes the time of the other.
     """
-    cores = count_usable_cores()
-    if cores <= 2:
-        return cores
-    return min(cores - 1, MAX_THREADS)
+    return min(max(count_usable_cores() - 1, 1), MAX_THREADS)
 
 
 def count_opencv_threads(worker_threads: int) -> int:

@@ -8,11 +8,6 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
-import numpy as np
-from PIL import Image
-
-from fieldcam._util import system
-from fieldcam._util.cores import LIVE_VIEW_NICENESS
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, Preview
@@ -97,12 +92,12 @@ def _analyze(
     keeps_frames: bool,
     source: RingSource | None,
 ) -> PreviewResult:
-    from fieldcam.vision.calibration.rectification import load_cached_camera
+    from fieldcam.vision.calibration.rectification import as_gray, load_cached_camera
     from fieldcam.vision.live_rings import LiveFrame
 
     sequence, follower = _get_state()
     camera = None if calibration is None else load_cached_camera(calibration, preview.full_px)
-    gray = np.asarray(Image.fromarray(preview.left).convert("L"))
+    gray = as_gray(preview.left)
     rectified = None if camera is None else camera.calibration
     seen = sequence.analyze(gray, preview.downsample, rectified, tag_size_mm)
     if not keeps_frames:
@@ -120,6 +115,5 @@ def _get_state() -> tuple["PreviewSequence", "RingFollower"]:
     from fieldcam.vision.live_rings import RingFollower
     from fieldcam.vision.previews import PreviewSequence
 
-    system.lower_priority(LIVE_VIEW_NICENESS)
     cv2.setNumThreads(1)  # The networks need the cores.
     return PreviewSequence(), RingFollower()

@@ -26,7 +26,7 @@ def test_division_uses_the_cores_and_no_more(monkeypatch: pytest.MonkeyPatch, co
             assert 0 <= idle < count
             assert idle < allocation.workers or allocation.threads == MAX_THREADS
     assert cores.allocate_batch() == Allocation(count, 1)
-    assert cores.count_walk_threads() == [1, 2, *range(2, 17), *[16] * 15][count - 1]
+    assert cores.count_walk_threads() == [1, *range(1, 17), *[16] * 15][count - 1]
 
 
 @pytest.mark.parametrize(
