@@ -51,7 +51,12 @@ class WalkView:
     @property
     def is_aiming(self) -> bool:
         """Whether the operator needs the live picture more than the last result."""
-        return self.cue is not None and self.cue.guide is not Guide.NOTHING and not self.is_paused
+        if self.cue is None or self.is_paused:
+            return False
+        if self.cue.guide is Guide.FIND_TAG:
+            # An unknown scan may get another pass, but the band asks about its pictures.
+            return not (self.band.is_result and self.state.fruitlets.needs_check)
+        return self.cue.guide is not Guide.NOTHING
 
     @property
     def can_check(self) -> bool:

@@ -42,6 +42,7 @@ from fieldcam.ui.tui.keys import join_shutter_keys
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.check import format_tally
+from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.worker.submission import VerdictReady
@@ -431,3 +432,11 @@ def test_last_photo_is_not_promised_while_it_is_being_measured(tmp_path: Path) -
         assert "will appear" not in driven.text and "being measured" in driven.text
 
     drive(LARGE, script)
+
+
+@pytest.mark.parametrize(("guide", "is_due"), [(Guide.FIND_TAG, True), (Guide.HOLD, False)])
+def test_check_stays_while_the_camera_points_at_no_tag(
+    tmp_path: Path, guide: Guide, is_due: bool
+) -> None:
+    state = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
+    assert WalkView(state, live_frame(guide)).is_check_due is is_due
