@@ -48,6 +48,13 @@ RESTING_PARALLAX_PER_S = 0.012
 """In image widths. A trembling hand gives 0.002, and an arc at half speed about 0.02."""
 CREEPING_PARALLAX_PER_S = 0.005
 """A slower move than that is steady enough for an aim, but above this it still adds up."""
+CIRCLING_PARALLAX_PER_S = 0.08
+"""Rendered wind gives up to 0.05, so more than this shows that the camera itself is moving."""
+MAX_UNREAD_CIRCLING_S = 1.0
+"""A view is due after circling this long without the tag, whose direction may then be lost.
+
+Leaves in the wind do not fit one motion, which makes the turn between two previews too small.
+"""
 BLURRING_PAN_PER_S = 0.4
 """In image widths. A view waits while the cluster crosses the image faster than this."""
 LEFT_PAN, MOVED_PAN = 0.35, 0.15
@@ -89,6 +96,8 @@ class Aim:
     """The scene's (3,) rotation vector since the previous preview, or zeros if it is unknown."""
     is_resting: bool = False
     """Whether the image motion shows that the camera is not circling, which takes some depth."""
+    circled_s: float = 0.0
+    """The time since the previous preview if the camera has clearly circled, or else 0."""
     is_sharp: bool = False
     """Whether the cluster moves slowly enough for a photo."""
     tag: TagPose | None = None
@@ -130,6 +139,8 @@ class Aim:
         motion = seen.motion or ImageMotion()
         is_moving = motion.parallax > CREEPING_PARALLAX_PER_S * elapsed_s
         self.turn_deg = np.array(motion.turn_deg) if is_moving else np.zeros(3)
+        is_circling = motion.parallax > CIRCLING_PARALLAX_PER_S * elapsed_s
+        self.circled_s = elapsed_s if is_circling else 0.0
         self._has_seen_depth |= is_moving
         self.is_resting = self._has_seen_depth and seen.motion is not None and not is_moving
         is_too_fast_for_aim = motion.parallax > RESTING_PARALLAX_PER_S * elapsed_s
@@ -263,6 +274,16 @@ class OrientationFilter:
             weight = TAG_WEIGHT * (1 - allowed_deg / miss_deg)
             self._attitude = self._attitude @ _make_rotation(weight * errors_deg[anchor, pose])
 
+    def reset(self, tag: TagPose) -> None:
+        """Take the direction from a tag's pose as it was read, after turns have been missed.
+
+        The last direction would otherwise choose between the two poses, and may choose wrongly.
+        """
+        if self._anchors:
+            anchor = self._anchors[int(self._misfits_deg.argmin())]
+            error_deg = _find_turn_deg(anchor @ compute_bearing(tag) @ self._attitude)
+            self._attitude = self._attitude @ _make_rotation(error_deg)
+
     def _compute_anchors(self, tag: TagPose) -> tuple[Floats, ...]:
         """Return the (3, 3) rotation from a tag's frame to the first frame, for both its poses."""
         # The turns leave out all pans, so the camera is taken to look straight at the tag.
@@ -311,6 +332,8 @@ class Orbit:
         self._pan_since_order = np.zeros(2)
         self._ordered_deg: Direction = (0.0, 0.0)
         """The direction in which the last photo was ordered."""
+        self.unread_circling_s = 0.0
+        """How long the camera has circled without ordering a photo or reading the tag."""
         self.restart()
 
     def restart(self) -> None:
@@ -330,6 +353,7 @@ class Orbit:
     def on_photo_ordered(self) -> None:
         """Remember the camera's place, from which it moves on while the photo is being saved."""
         self._ordered_deg = self.direction_deg
+        self.unread_circling_s = 0.0
         self._pan_since_order = np.zeros(2)
 
     def record_photo(self) -> None:
@@ -367,6 +391,8 @@ class Orbit:
         elif match is not None and match.previews_ago == self._lost_previews + 1:
             self._follow(aim, np.array(match.motion.pan), np.array(match.motion.turn_deg))
         elif tag is not None:
+            if self.is_suspended:
+                self._orientation.reset(tag)
             self._follow(aim, aim.pan, aim.turn_deg)
         else:
             self._lost_previews += 1
@@ -387,7 +413,9 @@ class Orbit:
         self._orientation.turn(turn_deg)
         if (tag := self._tag) is None:
             self._drift = self._drift + pan
+            self.unread_circling_s += aim.circled_s
         else:
+            self.unread_circling_s = 0.0
             self._orientation.correct(tag, aim.is_resting)
             self._offset_mm = aim.seen.measure_offset_mm(tag)
             self._read_s = aim.time_s
@@ -403,7 +431,7 @@ class Orbit:
         if is_near and self._is_centered:
             self._aimed_s = aim.time_s
         self.has_left = aim.time_s - self._near_s > AWAY_S or aim.time_s - self._read_s > UNREAD_S
-        if math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
+        if aim.circled_s or math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
             self._mark_deg = self.direction_deg
             self._moved_s = aim.time_s
 
@@ -512,6 +540,8 @@ class ViewSelector:
             return True
         if self.is_full:
             return False
+        if orbit.unread_circling_s >= MAX_UNREAD_CIRCLING_S:
+            return True
         nearest_view_deg = min(
             math.dist(orbit.direction_deg, view_deg) for view_deg in orbit.views_deg
         )

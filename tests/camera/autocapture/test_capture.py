@@ -645,3 +645,24 @@ def test_long_pan_after_a_blur_ends_the_pass_at_once(operator: Operator) -> None
     hand = operator.hand
     operator.play(hand.hold(1), hand.swing(80, 2), cover(hand.hold(0.25)), hand.walk_to(None, 1.5))
     assert operator.heard[1:] == [PassEnded(TAG, ARC_VIEWS, True)]
+
+
+def test_loop_gets_views_while_wind_hides_the_turns_and_no_tag_is_read(operator: Operator) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1))
+    hand.is_tag_readable = False
+    without_turn = ImageMotion(parallax=0.02)
+    loop = hand.trace(OVAL, 7)
+    operator.play((replace(seen, motion=without_turn), time_s) for seen, time_s in loop)
+    assert operator.tags == [TAG] * 8
+    assert operator.machine.passing == TAG
+
+
+def test_tag_gives_the_direction_again_after_a_suspension(operator: Operator) -> None:
+    """The camera crosses to the other side, where the tag's mirrored pose is the old direction."""
+    hand = operator.hand
+    hand.yaw_deg = 0
+    operator.play(hand.hold(1), hand.swing(-35, 1), cover(hand.swing(70, 1.5)), hand.hold(0.5))
+    assert operator.cue.coverage is not None
+    right_deg, _ = operator.cue.coverage.camera_deg
+    assert right_deg == pytest.approx(35, abs=5)
