@@ -46,7 +46,7 @@ def render_pass(filmed: SimulatedPass, exposure_s: float, cache: Path) -> Iterat
     """Yield the PNG file of each frame of a pass, rendering those that the cache lacks."""
     for index, time_s in enumerate(TIMES_S):
         if not (path := cache / f"{index:03d}.png").exists():
-            images = filmed.develop(filmed.render(time_s), time_s, exposure_s)
+            images, _ = filmed.render_pair(time_s, exposure_s)
             write_durably(path, encode_png(np.hstack(images)))
         yield path
 

@@ -311,11 +311,11 @@ class Renderer:
         maps = hits.distance.reshape(shape), fruitlet.reshape(shape), is_skin.reshape(shape)
         return CameraView(region, color.reshape(*shape, 3), *maps)
 
-    def view_coarsely(self, camera_x_mm: float) -> CameraView:
-        """Render the whole image from one ray per `COARSE_PX` square, and enlarge it."""
+    def view_coarsely(self, camera_x_mm: float, step_px: int = COARSE_PX) -> CameraView:
+        """Render the whole image from one ray per square of `step_px`, and enlarge it."""
         size_px = self.calibration.size_px
-        small = Region.whole(*(side // COARSE_PX for side in size_px))
-        rays, hits = self._cast(camera_x_mm, (_pixel_centers(small) + 0.5) * COARSE_PX - 0.5)
+        small = Region.whole(*(side // step_px for side in size_px))
+        rays, hits = self._cast(camera_x_mm, (_pixel_centers(small) + 0.5) * step_px - 0.5)
         shape = small.height, small.width
         color = self._color(camera_x_mm, rays, hits).reshape(*shape, 3)
         depth_mm = hits.distance.reshape(shape)

@@ -70,6 +70,18 @@ class Sensor:
             seed=self.seed + 1,
         )
 
+    def subsample(self, step: int) -> Sensor:
+        """Return the sensor for an image of every `step`th pixel, which hides its finer effects."""
+        return replace(
+            self,
+            lens_blur_px=self.lens_blur_px / step,
+            defocus_px=self.defocus_px / step,
+            shake_px=self.shake_px / step,
+            bayer=False,
+            sharpening=0.0,
+            jpeg_quality=None,
+        )
+
     def expose(self, radiance: F32, depth_mm: F32, center_px: tuple[float, float]) -> ImageU8:
         """Convert rendered radiance to an 8-bit (h, w, 3) image with lens and sensor effects.
 
