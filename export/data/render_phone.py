@@ -6,7 +6,7 @@ from pathlib import Path
 
 import av
 
-from export.data.render_sweeps import DAYS, plan_block
+from export.data.render_sweeps import DAYS, is_windy, plan_block
 from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.capture import FIRST_DAY
@@ -19,11 +19,6 @@ CRF = 21
 def plan_phone_block(seed: int) -> BlockPlan:
     """Return the untidy orchard of a seed, in which every other cluster is crowded."""
     return plan_block(seed, CameraPreset.USB_MODULE)
-
-
-def is_windy(cluster: int) -> bool:
-    """Return whether a cluster is in wind. Half of each kind are crowded."""
-    return cluster % 4 >= 2
 
 
 def plan_clip(block: BlockPlan, cluster: int, day: int) -> PhoneLoop:

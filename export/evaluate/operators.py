@@ -48,6 +48,7 @@ def check_cluster(cluster: PassedCluster, operator: Operator, measure: Measure) 
         check = _Check(cluster, day, EditableList.track((*scans, scan), scan.day), measure, effort)
         listed = check.listed
         is_checked = operator is not Operator.WALKS_ON and bool(listed.used)
+        is_checked &= not listed.is_interrupted  # The app offers no check of such a list.
         if operator is Operator.PROMPTED and not listed.needs_check:
             is_checked = False
         effort["extra_views"] += listed.next_step.is_move
@@ -150,7 +151,8 @@ class _Check:
 
     def _tap(self, shown: ShownFruitlet, row: ListedFruitlet | None) -> None:
         """Tap a fruitlet that lacks a row or a size, and measure it unless it has a gray ring."""
-        rng = Random(f"{self.cluster.plan.tag_id} {self.view_id} {shown.id}")
+        view_index = list(self.cluster.truths).index(self.view_id)  # A capture's ID is random.
+        rng = Random(f"{self.cluster.plan.tag_id} {view_index} {shown.id}")
         x, y = (rng.gauss(mean, TAP_SD * shown.width_px) for mean in shown.center_px)
         self.effort["taps"] += 1
         number = None if row is None else row.number

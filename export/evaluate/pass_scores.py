@@ -12,7 +12,6 @@ import numpy as np
 from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
 from export.evaluate.study_captures import to_study_date
 from export.simulator import ClusterPlan
-from export.simulator.cameras import PASS_YAWS_DEG
 from fieldcam.tracking.fusion import is_usable
 from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
@@ -69,12 +68,6 @@ class PassedCluster:
         """The list of each day that has views, as the forecast gets it after both visits."""
         scans = [scan for scan in self.scans if scan.views]
         return list_visits(track_fruitlets(scans, self.association))
-
-    @property
-    def front_view(self) -> View:
-        """The first day's view from the front, which starts a loop and is the middle of an arc."""
-        views = self.scans[0].views
-        return views[len(views) // 2 if len(views) == len(PASS_YAWS_DEG) else 0]
 
     def identify(self, view: View, found: Detection) -> ShownFruitlet | None:
         """Return the cluster's fruitlet that a detection lies on, if any."""
@@ -204,7 +197,10 @@ def _explain_loss(cluster: PassedCluster, fruitlet: int) -> str:
 
 def takes_stray(cluster: PassedCluster, other: PassedCluster) -> bool:
     """Return whether a view of another cluster, without its tag, changes a one-view list."""
-    own, stray = (each.front_view for each in (cluster, other))
+    if not (cluster.scans[0].views and other.scans[0].views):
+        return False
+    own = cluster.scans[0].views[0]
+    stray = other.scans[0].views[0]
     unclaimed = tuple(replace(each, in_target=False) for each in stray.result.fruitlets)
     stray = View("stray", replace(stray.result, tag=None, fruitlets=unclaimed))
     scan = replace(cluster.scans[0], views=(own, stray))

@@ -1,27 +1,14 @@
 """Count the right and wrong growth rates of rendered passes in an untidy orchard."""
 
-import gzip
 import math
-import sys
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import dataclass, replace
-from functools import partial
-from pathlib import Path
+from functools import cache, partial
 from typing import Annotated
 
-import msgspec
-import numpy as np
-
 from export.data.render_sweeps import (
-    DAYS,
     MAX_CLUSTERS,
-    PassShape,
-    ViewTruth,
-    get_stem,
-    plan_block,
-    render_cluster,
-    render_view,
 )
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
@@ -33,22 +20,11 @@ from export.evaluate.pass_scores import (
     score_cluster,
     takes_stray,
 )
-from export.evaluate.study_captures import expect_view, get_cache_name, load_pipeline, to_study_date
-from export.simulator import BlockPlan, get_calibration
+from export.evaluate.walks import ClusterWalk, Loop, walk_block
 from export.simulator.cameras import CameraPreset
-from fieldcam._util.atomic import write_durably
-from fieldcam._util.command_line import Count, PositiveCount, Switch, parse_count, parse_with
-from fieldcam.errors import InputError
-from fieldcam.storage.formats.images import read_pair
-from fieldcam.tracking.tracks import ScanInput, View
-from fieldcam.types import AnalysisResult, Detection, Expectation, Mask, StereoPair
-from fieldcam.types.results import PointPx, SpanPx
-from fieldcam.types.serialization import dump_json, unpack_array
+from fieldcam._util.command_line import Count, PositiveCount, parse_count, parse_with
 
 ClusterCount = Annotated[int, parse_with(partial(parse_count, least=1, most=MAX_CLUSTERS), "N")]
-FOLDER = Path("export/.cache/passes")
-DISPARITY_CELL_PX = 6
-"""A cached disparity map only has to show what hides a fruitlet, so it is coarse."""
 OPERATOR_FIGURES = (
     "right_rate_pct",
     "wrong_rate_pct",
@@ -59,105 +35,23 @@ OPERATOR_FIGURES = (
 )
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class CachedView:
-    """One analyzed view, with its truth."""
-
-    day: int
-    result: AnalysisResult
-    truth: ViewTruth
-
-
-def analyze_cluster(
-    folder: Path, block: BlockPlan, shape: PassShape, is_walked: bool, index: int
-) -> Path:
-    """Render and analyze a cluster unless that is cached, and return the file of its results."""
-    path = folder / ("walked" if is_walked else get_cache_name()) / f"{index:02d}.json.gz"
-    if path.exists() and not is_walked:
-        return path
-    render_cluster(folder, block, shape, index)
-    scans: list[ScanInput] = []
-    cached = []
-    tag_id = block.clusters[index].tag_id
-    for day in DAYS:
-        scans.append(ScanInput(to_study_date(day), ()))
-        for view in shape.order_views(index, day):
-            stem = get_stem(folder, index, day, view)
-            pair = StereoPair(*read_pair(Path(f"{stem}_left.png"), Path(f"{stem}_right.png")))
-            expected = expect_view(tag_id, scans) if is_walked else Expectation(tag_id)
-            result = load_pipeline().analyze(pair, get_calibration(block), expected)
-            scans[-1] = replace(scans[-1], views=(*scans[-1].views, View(stem.name, result)))
-            truth = msgspec.json.decode(stem.with_suffix(".json").read_bytes(), type=ViewTruth)
-            cached.append(CachedView(day, _shrink(result), truth))
-    write_durably(path, gzip.compress(dump_json(cached), mtime=0))
-    return path
-
-
-def _shrink(result: AnalysisResult) -> AnalysisResult:
-    """Return a result without the clouds, outlines and detail that the tracker does not read."""
-    if (window := result.window) is not None:
-        rows, columns = (
-            np.arange(n) // DISPARITY_CELL_PX * DISPARITY_CELL_PX for n in window.disparity_px.shape
-        )
-        window = replace(window, disparity_px=window.disparity_px[np.ix_(rows, columns)].round())
-    no_mask = Mask(0, 0, np.zeros((1, 1), bool))
-    fruitlets = tuple(
-        replace(each, cloud_mm=each.cloud_mm[:0], mask=no_mask, outline=None)
-        for each in result.fruitlets
-    )
-    return replace(result, fruitlets=fruitlets, window=window, timing_ms={})
-
-
-def load_cluster(path: Path, block: BlockPlan) -> PassedCluster:
-    """Load a file of `analyze_cluster`, whose name is its cluster's index in the block."""
-    content = gzip.decompress(path.read_bytes())
-    cached = msgspec.json.decode(content, type=list[CachedView], dec_hook=unpack_array)
-    views = {View(str(k), each.result): each for k, each in enumerate(cached)}
-    scans = (
-        ScanInput(to_study_date(day), tuple(v for v, each in views.items() if each.day == day))
-        for day in DAYS
-    )
-    truths = {view.id: each.truth for view, each in views.items()}
-    return PassedCluster(block.clusters[int(path.name[:2])], tuple(scans), truths)
-
-
-def measure_in_view(
-    folder: Path,
-    block: BlockPlan,
-    shape: PassShape,
-    index: int,
-    view_id: str,
-    at_px: PointPx | SpanPx,
-) -> Detection | None:
-    """Measure at a point or span of a view of `load_cluster`, and return None if that fails.
-
-    A cached result has no masks, so the view is analyzed again, and rendered if it is not there.
-    The measurement is cached too.
-    """
-    taken = [(day, view) for day in DAYS for view in shape.order_views(index, day)]
-    stem = render_view(folder, block, shape, index, *taken[int(view_id)])
-    place = "_".join(f"{coordinate:.1f}" for coordinate in at_px)
-    path = folder / get_cache_name() / f"{stem.name}_{place}.json"
-    if not path.exists():
-        pair = StereoPair(*read_pair(Path(f"{stem}_left.png"), Path(f"{stem}_right.png")))
-        expected = Expectation(block.clusters[index].tag_id)
-        result = load_pipeline().analyze(pair, get_calibration(block), expected)
-        try:
-            outline = load_pipeline().measure_at(pair, result, at_px)
-        except InputError:
-            outline = None
-        write_durably(path, dump_json([outline] if outline else []))
-    outlines = msgspec.json.decode(path.read_bytes(), type=list[Detection], dec_hook=unpack_array)
-    return next(iter(outlines), None)
-
-
-def check_by_all(
-    folder: Path, block: BlockPlan, shape: PassShape, path: Path
-) -> dict[Operator, PassedCluster]:
-    """Return the cluster in a file of `analyze_cluster` as each operator leaves it."""
-    cluster = load_cluster(path, block)
-    measure = partial(measure_in_view, folder, block, shape, int(path.name[:2]))
+def check_by_all(walk: ClusterWalk) -> dict[Operator, PassedCluster]:
+    """Return a walked cluster as each operator leaves it."""
+    cluster = walk.load_cluster()
+    measure = cache(walk.measure_at)
     return {operator: check_cluster(cluster, operator, measure) for operator in Operator}
+
+
+def format_loops(loops: Sequence[Loop]) -> str:
+    """Say how many scans were complete at the first and the second try, and with how many views."""
+    first = [loop.is_complete for loop in loops if loop.attempt == 0]
+    second = [loop.is_complete for loop in loops if loop.attempt > 0]
+    views = Counter(ended.views for loop in loops for ended in loop.passes if ended.is_complete)
+    counts = ", ".join(f"{views[count]} with {count}" for count in sorted(views, reverse=True))
+    return (
+        f"{sum(first)} of {len(first)} loops were complete at the first try, and {sum(second)} of"
+        f" {len(second)} at the second. Complete passes by their views: {counts or 'none'}."
+    )
 
 
 def format_operators(outcomes: Sequence[Mapping[Operator, PassedCluster]]) -> Iterator[str]:
@@ -202,58 +96,39 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
 def evaluate_passes(
     *,
     seed: Count,
-    clusters: ClusterCount = 40,
-    camera: CameraPreset = CameraPreset.FLASH_RIG,
     daylight_seed: Count | None = None,
-    shape: PassShape = PassShape.LOOP,
-    uncached: Switch = False,
-    results: Path | None = None,
+    clusters: ClusterCount = 20,
     processes: PositiveCount = 2,
 ) -> None:
-    """Count the right and wrong growth rates of rendered passes.
+    """Walk rendered clusters with the app, and count the right and wrong growth rates.
 
-    `python -m export evaluate-passes --seed N` renders one loop of nine views around each cluster
-    on two days, analyzes each view, and scores the tracker and the crop load. It also prints the
-    rates of misses and strays that the simulated blocks use. Images and results are cached,
-    so that a change to the tracker is judged in seconds. An interrupted run resumes. Last, it
-    scores simulated operators who check the lists.
+    `python -m export evaluate-passes --seed N` circles each cluster on two days with an unsteady
+    hand, and half of them in wind. The app chooses, saves and analyzes the views, on a simulated
+    clock. If a pass breaks off, the operator circles once more. It scores the lists, the crop load,
+    and simulated operators who check the lists. It also prints the rates of misses and strays that
+    the simulated blocks use.
 
-    Each cached view was searched in full. A walk searches most views only around the cluster, so
-    confirm a figure with `--uncached`, which analyzes the views as a walk does.
+    Each cluster's data folder is kept for this version, so an interrupted run resumes, and a change
+    to the tracker is judged without rendering.
 
     Args:
-        seed: The seed of the block. The tracker was tuned on 101, 721 and 722.
-        clusters: The number of clusters.
-        camera: The simulated camera.
-        daylight_seed: Also scan as many clusters of this seed with a ZED Mini, and score the
-            operators on both blocks together.
-        shape: The camera's path. The arc has five views over 80°, and is for comparison.
-        uncached: Analyze the views as a walk does.
-        results: A folder with this seed's results, such as tests/samples/loops/flash. Only the
-            views in which an operator measures are then rendered.
+        seed: The seed of a block for the flash rig. The app was tuned on 101, 721, 722, 1091 and
+            1092.
+        daylight_seed: Also walk a block of this seed with a ZED Mini, and score the operators on
+            both blocks together.
+        clusters: The number of clusters in each block.
         processes: The number of processes.
     """
-    if results is not None and daylight_seed is not None:
-        raise InputError("--results holds only one block.", "Leave out --daylight-seed.")
-    blocks = [(seed, camera)]
+    blocks = {CameraPreset.FLASH_RIG: walk_block(seed, CameraPreset.FLASH_RIG, clusters, processes)}
     if daylight_seed is not None:
-        blocks.append((daylight_seed, CameraPreset.ZED_MINI))
+        camera = CameraPreset.ZED_MINI
+        blocks[camera] = walk_block(daylight_seed, camera, clusters, processes)
     pooled = []
-    for block_seed, preset in blocks:
-        block = plan_block(block_seed, preset)
-        folder = FOLDER / f"{preset}-{shape}-{block_seed}"
+    for camera, walks in blocks.items():
         with ProcessPoolExecutor(processes) as pool:
-            if results is None:
-                analyze = partial(analyze_cluster, folder, block, shape, uncached)
-                analyzed = pool.map(analyze, range(clusters))
-            else:
-                analyzed = iter(sorted(results.glob("*.json.gz"))[:clusters])
-            paths = []
-            for path in analyzed:
-                paths.append(path)
-                print(f"Analyzed cluster {len(paths)} of {clusters}.", file=sys.stderr)
-            outcomes = list(pool.map(partial(check_by_all, folder, block, shape), paths))
-        print(f"Seed {block_seed}, {preset}, {shape}, {'uncached' if uncached else 'cached'}:")
+            outcomes = list(pool.map(check_by_all, walks))
+        print(f"Seed {walks[0].block.seed}, {camera}:")
+        print(format_loops([loop for walk in walks for loop in walk.load_loops()]))
         print(*format_report([outcome[Operator.WALKS_ON] for outcome in outcomes]), "", sep="\n")
         print(*format_operators(outcomes), "", sep="\n", flush=True)
         pooled += outcomes

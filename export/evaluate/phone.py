@@ -9,12 +9,11 @@ from pathlib import Path
 from export.data.render_phone import (
     get_clip_path,
     get_start,
-    is_windy,
     plan_clip,
     plan_phone_block,
     render_clips,
 )
-from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
+from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth, is_windy
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster

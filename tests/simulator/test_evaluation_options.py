@@ -13,8 +13,3 @@ def test_more_clusters_than_the_block_has_are_refused(
 ) -> None:
     assert main([command, "--seed", "1", "--clusters", str(MAX_CLUSTERS + 1)]) == ExitCode.BAD_INPUT
     assert str(MAX_CLUSTERS) in capsys.readouterr().err
-
-
-def test_stored_results_cannot_be_pooled_with_a_second_block() -> None:
-    command = ["evaluate-passes", "--seed", "1", "--daylight-seed", "2", "--results", "loops"]
-    assert main(command) == ExitCode.BAD_INPUT

@@ -1,24 +1,29 @@
 """The tracker on the analyzed views of rendered loops, which were made by the real networks.
 
-The files are those of `python -m export evaluate-passes --uncached`, with `--seed 721 --camera
-zed-mini --clusters 30` and `--seed 722 --clusters 15`. The tracker was tuned on them, so these
-limits catch regressions and say nothing about accuracy. In particular, the goal for rates from
-another cluster is 7%. The flash loops miss it with 11%, and their limit only pins that result.
+The files are from nine stills of each loop, as `python -m export evaluate-passes --uncached` took
+them before version 0.10.0, with `--seed 721 --camera zed-mini --clusters 30` and `--seed 722
+--clusters 15`.
+
+The tracker was tuned on them, so these limits catch regressions and say nothing about accuracy. In
+particular, the goal for rates from another cluster is 7%. The flash loops miss it with 11%, and
+their limit only pins that result.
 """
 
+import gzip
 import re
 from collections import Counter
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
 from random import Random
 
+import msgspec
 import numpy as np
 import pytest
 from support.factories.clusters import edit_last
 
-from export.data.render_sweeps import DAYS, PassShape, ViewTruth, plan_block
+from export.data.render_sweeps import DAYS, ViewTruth, plan_block
 from export.evaluate.crop_load import Cause, compare_forecasts, forecast_clusters, split_error
 from export.evaluate.list_errors import SIZE_CLASSES, list_events
 from export.evaluate.operators import Operator, check_cluster
@@ -29,11 +34,13 @@ from export.evaluate.pass_scores import (
     score_cluster,
     takes_stray,
 )
-from export.evaluate.passes import format_operators, format_report, load_cluster
+from export.evaluate.passes import format_operators, format_report
 from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
-from fieldcam.types import Presence, Sighting
+from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.types import AnalysisResult, Presence, Sighting
 from fieldcam.types.fruitlet_lists import Ambiguity
+from fieldcam.types.serialization import unpack_array
 from fieldcam.workflows.evaluation.comparison import compare_scans
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 
@@ -42,10 +49,25 @@ LOOPS = Path(__file__).parents[1] / "samples/loops"
 BLOCKS = {"daylight": (721, CameraPreset.ZED_MINI), "flash": (722, CameraPreset.FLASH_RIG)}
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class StoredView:
+    day: int
+    result: AnalysisResult
+    truth: ViewTruth
+
+
 @cache
 def load_loop(light: str, path: Path) -> PassedCluster:
     """Load a loop once, so that all tests share its tracking."""
-    return load_cluster(path, plan_block(*BLOCKS[light]))
+    content = gzip.decompress(path.read_bytes())
+    views: dict[int, list[View]] = {day: [] for day in DAYS}
+    truths = {}
+    stored = msgspec.json.decode(content, type=list[StoredView], dec_hook=unpack_array)
+    for index, view in enumerate(stored):
+        views[view.day].append(View(str(index), view.result))
+        truths[str(index)] = view.truth
+    scans = tuple(ScanInput(to_study_date(day), tuple(views[day])) for day in DAYS)
+    return PassedCluster(plan_block(*BLOCKS[light]).clusters[int(path.name[:2])], scans, truths)
 
 
 def load_loops(light: str, limit: int | None = None) -> list[PassedCluster]:
@@ -229,14 +251,6 @@ def test_list_errors_account_for_every_row(clusters: list[PassedCluster]) -> Non
     on_tree = sum(len(cluster.get_sizes_mm(day)) for cluster in clusters for day in DAYS)
     unlisted = sum(events[f"unlisted, {size}", True] for size in SIZE_CLASSES)
     assert unlisted > 0 and rows == on_tree - unlisted + events["strays", True]
-
-
-def test_a_loop_starts_in_front_and_runs_both_ways() -> None:
-    orders = {tuple(PassShape.LOOP.order_views(k, day)) for k in range(8) for day in DAYS}
-    assert orders == {tuple(range(9)), (0, *range(8, 0, -1))}
-    front, *oval = PassShape.LOOP.directions_deg
-    assert np.abs(oval).max(axis=0) == pytest.approx((55, 30))
-    assert not any(front)
 
 
 def test_rates_lost_to_a_refused_pass_are_not_blamed_on_the_networks(

@@ -1,0 +1,149 @@
+"""The app's own walk around a rendered cluster on two days, and the data folder that it leaves."""
+
+import shutil
+import sys
+from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+import msgspec
+
+from export.data.render_sweeps import DAYS, ViewTruth, describe_view, is_windy, plan_block
+from export.evaluate.pass_scores import PassedCluster
+from export.evaluate.study_captures import get_cache_name, load_pipeline, to_study_date
+from export.simulator import BlockPlan
+from export.simulator.cameras import CameraPreset
+from export.simulator.hand_held import HandHeldCamera
+from fieldcam._util import system
+from fieldcam._util.atomic import write_durably
+from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
+from fieldcam.errors import InputError
+from fieldcam.season.queries.calibration import store_fixed_calibration
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, open_read_only, open_store
+from fieldcam.tracking.tracks import ScanInput
+from fieldcam.types import DataKind, Detection, EntryId, Settings, StereoPair
+from fieldcam.types.results import PointPx, SpanPx
+from fieldcam.types.serialization import dump_json
+from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.analyzer import CaptureAnalyzer
+from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.headless import walk_to_end
+from fieldcam.workflows.walk.live_walk import WalkConfig
+
+FOLDER = Path("export/.cache/passes")
+MAX_ATTEMPTS = 2
+
+
+@dataclass(frozen=True, slots=True)
+class Loop:
+    """What one movement of the hand gave."""
+
+    attempt: int
+    """0 for the first of its day."""
+    passes: list[PassEnded]
+    truths: dict[EntryId, ViewTruth]
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether it gave a complete pass, so that the app asks for no other loop."""
+        return any(ended.is_complete for ended in self.passes)
+
+
+def circle(store: Store, visit: EntryId, camera: HandHeldCamera, attempt: int) -> Loop:
+    """Let the walk take, save and analyze its views while the hand circles a cluster once."""
+    loop = Loop(attempt, [], {})
+
+    def configure(on_end: Callable[[], None]) -> WalkConfig:
+        camera.on_end = on_end
+        stored = store_fixed_calibration(store, camera.calibration)
+        worker = WorkerConfig(camera.calibration)
+        return WalkConfig(lambda: camera, worker, calibration=stored, frame_s=None)
+
+    def react(message: messages.Message) -> None:
+        match message:
+            case messages.Saved(capture):
+                loop.truths[capture.key] = describe_view(camera.truths[-1], camera.calibration)
+            case PassStarted():
+                camera.start_loop()
+            case PassEnded():
+                loop.passes.append(message)
+                # An extra view would depend on when the results arrive, and so on the computer.
+                if message.is_complete:
+                    camera.close()
+
+    walk_to_end(store, visit, configure, react)
+    return loop
+
+
+@dataclass(frozen=True)
+class ClusterWalk:
+    """Both visits to one cluster of a block. Its folder has a data folder and the truth."""
+
+    block: BlockPlan
+    index: int
+    folder: Path
+
+    def run(self) -> None:
+        """Walk both visits unless that is done. An interrupted cluster is started again."""
+        if (self.folder / "loops.json").exists():
+            return
+        shutil.rmtree(self.folder, ignore_errors=True)
+        loops = []
+        with open_store(self.folder / "data", DataKind.SIMULATED) as store:
+            store.operator = "simulator"
+            block_id = store.ensure_block(BlockCreated("Rendered"))
+            for day in DAYS:
+                visit = store.ensure_visit(block_id, to_study_date(day))
+                for attempt in range(MAX_ATTEMPTS):
+                    camera = HandHeldCamera(
+                        self.block, self.index, day, attempt, is_windy(self.index)
+                    )
+                    loops.append(circle(store, visit, camera, attempt))
+                    if loops[-1].is_complete:
+                        break
+        write_durably(self.folder / "loops.json", dump_json(loops))
+
+    def load_loops(self) -> list[Loop]:
+        """Return the loops of both days, in order."""
+        return msgspec.json.decode((self.folder / "loops.json").read_bytes(), type=list[Loop])
+
+    def load_cluster(self) -> PassedCluster:
+        """Return the scans as the app has them. A day without a view gives an empty scan."""
+        plan = self.block.clusters[self.index]
+        stored = {scan.day: scan for scan in self._season.load_scans(plan.tag_id)}
+        scans = (stored.get(day, ScanInput(day, ())) for day in map(to_study_date, DAYS))
+        truths = {key: truth for loop in self.load_loops() for key, truth in loop.truths.items()}
+        return PassedCluster(plan, tuple(scans), truths)
+
+    def load_pair(self, view_id: EntryId) -> StereoPair:
+        """Load a view's rectified images."""
+        saved = self._season.locate_files(self._season.captures[view_id])
+        return CaptureAnalyzer(load_pipeline(), None, Settings()).load_pair(saved)
+
+    def measure_at(self, view_id: EntryId, at_px: PointPx | SpanPx) -> Detection | None:
+        """Measure at a point or span of a view, and return None if that fails."""
+        result = self._season.load_view(self._season.captures[view_id]).result
+        try:
+            return load_pipeline().measure_at(self.load_pair(view_id), result, at_px)
+        except InputError:
+            return None
+
+    @cached_property
+    def _season(self) -> StoredSeason:
+        with open_read_only(self.folder / "data") as store:
+            return store.choose_season(None)
+
+
+def walk_block(seed: int, camera: CameraPreset, clusters: int, processes: int) -> list[ClusterWalk]:
+    """Walk the first clusters of a seed's block, except those that this version has walked."""
+    block = plan_block(seed, camera)
+    folder = FOLDER.resolve() / get_cache_name() / f"{camera}-{seed}"
+    walks = [ClusterWalk(block, index, folder / f"{index:02d}") for index in range(clusters)]
+    with ProcessPoolExecutor(processes, initializer=system.reuse_large_buffers) as pool:
+        for done, _ in enumerate(pool.map(ClusterWalk.run, walks), 1):
+            print(f"Walked cluster {done} of {clusters}.", file=sys.stderr)
+    return walks
