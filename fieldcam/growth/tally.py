@@ -100,7 +100,7 @@ def list_scanned_clusters(
 def interpret_empty_scans(
     block: BlockRecord, assumptions: Assumptions
 ) -> tuple[BlockRecord, Choice]:
-    """Leave a block's empty and doubted scans out or add them as bare, and return that choice."""
+    """Leave a block's empty and ambiguous scans out or add them as bare, and return that choice."""
     plausible = [Assumption.EMPTY_SCANS_FAILED, Assumption.EMPTY_SCANS_BARE]
     choice = assumptions.choose(plausible, len({tag_id for tag_id, _ in block.empty_scans}))
     if choice.chosen is Assumption.EMPTY_SCANS_FAILED:

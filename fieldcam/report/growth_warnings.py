@@ -201,7 +201,8 @@ QUESTIONS = {
         "Unusual bloom counts or trunks", "Are the unusual bloom counts or trunk sizes right?"
     ),
     Question.EMPTY_SCANS: QuestionText(
-        "Empty or doubted scans ({clusters})", "Are the clusters with empty or doubted scans bare?"
+        "Empty or ambiguous scans ({clusters})",
+        "Are the clusters with empty or ambiguous scans bare?",
     ),
     Question.DIFFERENCE: QuestionText(
         "Missed or false, by the counts ({fruitlets})",

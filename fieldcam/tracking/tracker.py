@@ -61,7 +61,7 @@ SAME_SIZE_FRACTION = 0.2
 INLIERS_PER_OUTLIER = 4
 """This many views that agree outweigh one that shows the tag beside other fruit."""
 CLEAR_MATCH_PROBABILITY = 0.999
-"""A scan settles a doubted first visit if the two show one cluster with this probability."""
+"""A scan settles an ambiguous first visit if the two show one cluster with this probability."""
 _SEEN = TrackedVisit(Sighting(Presence.SEEN))
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
@@ -113,7 +113,7 @@ def track_fruitlets(
     unaided = {}
     unknown = {}
     next_number = 1
-    doubted_first_visits: list[_Tracker] = []
+    ambiguous_first_visits: list[_Tracker] = []
     for scan in scans:
         if scan.is_touched:
             trial = tracker.copy()
@@ -130,9 +130,9 @@ def track_fruitlets(
             unknown[scan.day] = extended.build_tracking()
             tracker.is_bare = extended.is_bare
             if is_first and extended.ambiguity is Ambiguity.WHICH_CLUSTER:
-                doubted_first_visits.append(extended)
+                ambiguous_first_visits.append(extended)
         else:
-            if is_first and (joined := _settle_first_visit(doubted_first_visits, extended)):
+            if is_first and (joined := _settle_first_visit(ambiguous_first_visits, extended)):
                 extended = joined
                 settled, _ = joined.history[0]
                 del unknown[settled.day]
@@ -161,21 +161,21 @@ def _list_reserved_numbers(scans: Iterable[ScanInput]) -> frozenset[int]:
     return frozenset(filter(None, numbers))
 
 
-def _settle_first_visit(doubted: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":
+def _settle_first_visit(ambiguous: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":
     """Join a cluster's first measured scan to an earlier one that clearly shows the same fruit.
 
     The earlier scan may only add growth rates. If it changed which of the later scan's fruit is
     listed, it would be of a neighbor.
 
     Args:
-        doubted: A tracker for each earlier scan that left open which cluster is meant.
+        ambiguous: A tracker for each earlier scan that left open which cluster is meant.
         measured: A tracker that has only the later scan.
 
     Returns:
         A tracker with both scans, or None if no earlier one qualifies.
     """
     ((later, _),) = measured.history
-    for tracker in doubted:
+    for tracker in ambiguous:
         ((first, reconstruction),) = tracker.history
         tracks = tracker.build_tracking().tracks
         outcome = decide_outcome(first, reconstruction, tracks, None, was_bare=False)

@@ -280,7 +280,7 @@ class FruitletList:
 
     @property
     def needs_check(self) -> bool:
-        """Whether a camera's list is doubted, incomplete or changed, and is not confirmed."""
+        """Whether a camera's list is ambiguous, incomplete or changed, and is not confirmed."""
         if self.is_interrupted or not self.used:
             return False
         if self.disagreements:
@@ -309,7 +309,7 @@ class FruitletList:
         """Whether it is unknown, and its views show no fruit that is surely the cluster's.
 
         Such scans are not missing at random: the scan of a stripped cluster is empty, or shows a
-        neighbor and is doubted. A confirmation that leaves the doubt open changes nothing.
+        neighbor and is ambiguous. A confirmation that leaves the doubt open changes nothing.
         """
         shows_own_fruit = self.present > 0 and self.ambiguity is None
         return self.outcome is ScanOutcome.UNKNOWN and bool(self.used) and not shows_own_fruit

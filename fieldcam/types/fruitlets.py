@@ -147,7 +147,7 @@ class BlockRecord:
     unaided: Mapping[tuple[int, date], int | None] = field(default_factory=dict)
     """As in `FruitletList`, by tag and day. A list that is not here has had no repair."""
     empty_scans: frozenset[tuple[int, date]] = frozenset()
-    """The tag and day of each empty or doubted scan that nobody has called bare."""
+    """The tag and day of each empty or ambiguous scan that nobody has called bare."""
     table: TableCells = field(default_factory=TableCells, compare=False)
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:

@@ -355,7 +355,7 @@ class Expectation:
     is_followed: bool = False
     """Whether the preview was following this cluster, so that any other tag is a neighbor's."""
     place_mm: tuple[float, float, float] | None = None
-    """The cluster's center in the camera's frame at the scan's last view, unless it is doubted."""
+    """The cluster's center in the camera's frame at the scan's last view, unless ambiguous."""
 
     @property
     def untagged(self) -> bool:

@@ -224,7 +224,7 @@ def main() -> None:
                 )
             sys.stdout.flush()
         sys.stdout.write(
-            "\n| Doubted | Waits | Wrong | Wrong if left out | Advice at 60% over the target |\n"
+            "\n| Ambiguous | Waits | Wrong | Wrong if left out | Advice at 60% over the target |\n"
             "| --- | ---: | ---: | ---: | ---: |\n"
         )
         for fraction in DOUBTED_FRACTIONS:

@@ -402,7 +402,7 @@ def _find_wrong_slope(sizes: Sequence[FruitletMatch]) -> float | None:
 def _check_counts(scans: Sequence[TrialScan]) -> Iterator[TrialWarning]:
     if failed := [(scan.tag_id, scan.day) for scan in scans if scan.is_failure]:
         text = (
-            f"These scans failed or were doubted: {_format_scans(failed)}. Any fruit there counts"
+            f"These scans failed or were ambiguous: {_format_scans(failed)}. Any fruit there counts"
             " as missed, and they are left out of the table of forecasts."
         )
         yield TrialWarning(TrialWarningCode.FAILED_SCANS, text)
