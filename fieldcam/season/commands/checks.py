@@ -110,11 +110,12 @@ def store_list(
 
     after = visit.now.season.load_lists(tag_id)
     numbers = after.all_by_day[day].numbers
+    photographed = {row.number for row in after.all_by_day[day].fruitlets if row.refs}
     message = ""
     for row in before.all_by_day[day].fruitlets:
         if row.refs and (number := numbers.get(row.refs[0], row.number)) != row.number:
             message += f" Number {row.number} is now {number}."
-        elif row.is_present and not row.refs and row.number in numbers.values():
+        elif row.is_present and not row.refs and row.number in photographed:
             message += f" It takes the place of the hidden number {row.number}."
     for other_day in after.unchecked:
         was_dropped = other_day in before.by_day and other_day not in after.by_day

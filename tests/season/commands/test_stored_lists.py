@@ -18,7 +18,7 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
 from fieldcam.season.commands.captures import retake, start_again
-from fieldcam.season.commands.checks import add_outline
+from fieldcam.season.commands.checks import ShownList, add_outline, confirm_list
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size
@@ -513,3 +513,11 @@ def test_forecast_names_a_cluster_whose_first_list_was_rejected(ann: Crew) -> No
     ann.check(4).press(Control.EARLIER)
     ann.check(0).press(Control.CONFIRM)
     assert list_warnings(ann) == [WarningCode.REJECTED_FIRST_LIST]
+
+
+def test_hidden_fruitlet_of_an_earlier_visit_is_not_reported_as_replaced(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.circle(4, OWN[:4])
+    ann.check(4).keep_hidden(5)
+    shown = ShownList(TAG, to_date(4), ann.load(4))
+    assert "hidden" not in apply(ann.open(4), do(confirm_list, shown, True))
