@@ -338,7 +338,7 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
     for tag_id in forecast.baseline.clusters:
         lists = season.load_lists(tag_id).by_day
         last_day = max(day for day in lists if day <= forecast.end.days[-1])
-        earlier = [listed for day, listed in lists.items() if day < forecast.end.first]
+        earlier = [listed for day, listed in lists.items() if day < forecast.end.get_day(tag_id)]
         if not (lists[last_day].present or (earlier and earlier[-1].present)):
             continue  # It was bare before, and so needed no scan.
         bearing += 1
