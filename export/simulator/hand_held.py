@@ -57,8 +57,8 @@ class StreamModel:
 
 STREAMS = {
     CameraPreset.FLASH_RIG: StreamModel(
-        previews_per_s=6.8,
-        gap_s=0.43,
+        previews_per_s=7.4,
+        gap_s=0.35,
         photo_delay_s=0.2,
         preview_exposure_s=0.008,
         photo_exposure_s=0.0,
@@ -68,7 +68,7 @@ STREAMS = {
     ),
     CameraPreset.ZED_MINI: StreamModel(
         previews_per_s=7.6,
-        gap_s=0.42,
+        gap_s=0.35,
         photo_delay_s=0.0,
         preview_exposure_s=0.004,
         photo_exposure_s=0.004,
