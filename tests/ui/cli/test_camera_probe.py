@@ -47,7 +47,7 @@ Capture = pytest.CaptureFixture[str]
 @pytest.fixture(autouse=True)
 def without_trial(monkeypatch: pytest.MonkeyPatch) -> None:
     """Leave out the seconds of streaming, which test_camera_check.py covers."""
-    monkeypatch.setattr(camera_check, "check_camera", lambda data: camera_check.CameraCheck())
+    monkeypatch.setattr(camera_check, "check_camera", lambda *_: camera_check.CameraCheck())
 
 
 def run(capsys: Capture, *phrase: object) -> tuple[int, str, str]:
