@@ -21,15 +21,15 @@ from fieldcam._util.atomic import write_durably
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import InputError
 from fieldcam.season.queries.calibration import store_fixed_calibration
+from fieldcam.season.queries.images import load_rectified_pair
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.tracking.tracks import ScanInput
-from fieldcam.types import DataKind, Detection, EntryId, Settings, StereoPair
+from fieldcam.types import DataKind, Detection, EntryId, StereoPair
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import dump_json
 from fieldcam.types.state import WorkerConfig
-from fieldcam.worker.analyzer import CaptureAnalyzer
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.headless import walk_to_end
 from fieldcam.workflows.walk.live_walk import WalkConfig
@@ -40,7 +40,7 @@ MAX_ATTEMPTS = 2
 
 @dataclass(frozen=True, slots=True)
 class Loop:
-    """What one movement of the hand gave."""
+    """The passes that one loop around a cluster produced, and the ground truth of its views."""
 
     attempt: int
     """0 for the first of its day."""
@@ -121,8 +121,9 @@ class ClusterWalk:
 
     def load_pair(self, view_id: EntryId) -> StereoPair:
         """Load a view's rectified images."""
-        saved = self._season.locate_files(self._season.captures[view_id])
-        return CaptureAnalyzer(load_pipeline(), None, Settings()).load_pair(saved)
+        capture = self._season.captures[view_id]
+        calibration = self._season.load_view(capture).result.calibration
+        return load_rectified_pair(self._season, capture, calibration)
 
     def measure_at(self, view_id: EntryId, at_px: PointPx | SpanPx) -> Detection | None:
         """Measure at a point or span of a view, and return None if that fails."""
