@@ -125,7 +125,7 @@ class HandHeldCamera:
         self._time_s = 0.0
         self._end_s = PATIENCE_S
         self.truths: list[Truth] = []
-        """That of each photo so far."""
+        """The ground truth of each photo so far."""
         self.on_end: Callable[[], None] = lambda: None
         """Is called in place of each preview after the last."""
 

@@ -39,7 +39,7 @@ class Oscillation:
 
 
 def draw_wind(rng: np.random.Generator, scene: Scene) -> Oscillation:
-    """Draw three axes each for the spur's shift and turn and the card's, and for every mesh."""
+    """Draw a random oscillation with six axes for the spur, six for the tag and three per mesh."""
     return Oscillation.draw(rng, 12 + 3 * len(scene.meshes), WIND_HERTZ)
 
 

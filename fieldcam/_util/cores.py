@@ -53,8 +53,8 @@ def count_threads(workers: int = 1) -> int:
 def count_walk_threads() -> int:
     """Return the number of threads for a walk's analysis, which leaves a core to the live view.
 
-    That holds for two cores too. A network's threads wait for each other, so one that the live view
-    has displaced wastes the time of the other.
+    Two cores therefore give one thread. A network's threads wait for each other, so all of them
+    stall when the live view preempts one.
     """
     return min(max(count_usable_cores() - 1, 1), MAX_THREADS)
 

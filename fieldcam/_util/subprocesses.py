@@ -43,10 +43,10 @@ _PICKLE_PROTOCOL = 5
 """The default before Python 3.14 copies an array once more on each side."""
 _DEFAULT_VARIABLES = {"OPENBLAS_NUM_THREADS": "1"}
 """Our matrices are small, so the threads of BLAS would only spin on the networks' cores."""
-_SAMPLES, _MAX_SAMPLE_S = 5, 2.0
-"""A process that has not replied is checked for starvation this often within its timeout, and at
-least at this interval. A check delays the other threads, so a usual request should need none.
-"""
+_SAMPLES = 5
+"""The minimum number of checks for CPU starvation before a request times out."""
+_MAX_SAMPLE_S = 2.0
+"""The longest time between checks. Each delays other threads, so most requests should end first."""
 _MAX_SLOWDOWN = 50
 """However busy the computer is, a timeout ends after this many times its length."""
 _MAX_LOG_BYTES = 1 << 20

@@ -80,7 +80,7 @@ def on_list(
 
 
 CONFIRM = on_list(confirm_list, True)
-"""The current list is approved at the tree."""
+"""The current list is confirmed at the tree."""
 
 
 def one_more(diameter_mm: float | None = None) -> Request:

@@ -50,7 +50,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
 
     This runs inside the transaction of `import_route`. Tags that the route does not list are
     removed unless they were measured, and so are trees unless they have such a tag. Removing a tree
-    that has settings of its own raises SetupApprovalError unless it is `is_approved`.
+    that has settings of its own raises SetupApprovalError unless `is_approved` is true.
     """
     season = store.load_season(block)
     label_of_tag = {stop.tag_id: normalize_name(stop.tree) for stop in route.stops}

@@ -249,7 +249,7 @@ class WalkSetup:
         """Add numbered trees until the block has `count`, and return a status message.
 
         Raise CommandRefusedError if it has more already or a planned route defines its trees,
-        and SetupApprovalError if there are implausibly many and they are not `is_approved`.
+        and SetupApprovalError if there are implausibly many and `is_approved` is false.
         """
         season = self._load_season()
         labels = season.trees
@@ -281,7 +281,7 @@ class WalkSetup:
             is_approved: Whether to store the value even if it is implausible.
 
         Raises:
-            SetupApprovalError: If the value is outside its plausible range and not `is_approved`.
+            SetupApprovalError: If the value is implausible and `is_approved` is false.
         """
         write = partial(self._write_setting, name, value, tree)
         if not is_approved and (warning := format_setting_warning(name, value or None)):
