@@ -14,7 +14,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fieldcam.camera.autocapture.orbit import SUSPENDED_S, Aim, ExtraView, Orbit, ViewSelector
+from fieldcam.camera.autocapture.orbit import (
+    SUSPENDED_S,
+    Aim,
+    ExtraView,
+    Orbit,
+    PendingView,
+    ViewSelector,
+)
 from fieldcam.camera.interface import PREVIEW_INTERVAL_S
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
@@ -118,9 +125,8 @@ class CaptureMachine:
         """Whether the operator pressed the shutter, and that photo is not ordered yet."""
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
-        self._photo_orbit: Orbit | None = None
-        self._photo_pass: ViewSelector | None = None
-        """The orbit and the pass of that photo, if any. They may end before it is saved."""
+        self._pending: PendingView | None = None
+        """Where that photo was ordered, if the camera was following its cluster."""
         self._failures = 0
         """The number of photos in a row that failed."""
 
@@ -386,8 +392,11 @@ class CaptureMachine:
         if self._photo_pass is not None and self._photo_pass is not self._pass:
             self._report_end(self._photo_pass)
         self.in_flight = None
-        self._photo_orbit = None
-        self._photo_pass = None
+        self._pending = None
+
+    @property
+    def _photo_pass(self) -> ViewSelector | None:
+        return None if self._pending is None else self._pending.selector
 
     def _count_photo(self, photo: TakePhoto) -> None:
         """Count the saved photo in flight as a view of its pass, or as an extra view."""
@@ -396,14 +405,13 @@ class CaptureMachine:
             self._has_tried |= not photo.is_followed
         if self._photo_pass is None and photo.tag_id is not None:
             self._analyzing |= {photo.tag_id}  # A preview may arrive before the walk says so.
-        if self._photo_orbit is None:
+        if self._pending is None:
             return
-        self._photo_orbit.record_photo()
+        self._pending.record()
         if self._photo_pass is not None:
-            self._photo_pass.record_view()
             if self._photo_pass.views == 1:
                 self._extra_views_by_tag[photo.tag_id] = 0
-                self._orders.append(PassStarted(self._photo_orbit.tag_id))
+                self._orders.append(PassStarted(self._pending.orbit.tag_id))
             return
         if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra view.
             self._extra_views_by_tag[photo.tag_id] += 1
@@ -464,6 +472,8 @@ class CaptureMachine:
         self._has_tag_poses = seen.calibration is not None
         if self._orbit is not None:
             self._orbit.advance(self._aim)
+        if self._pending is not None:
+            self._pending.advance(self._aim)
         if self._pass is not None:
             self._pass.advance()
             if self._is_saving_slowly:
@@ -641,11 +651,8 @@ class CaptureMachine:
         self.in_flight = photo
         self._orders.append(photo)
         if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
-            self._photo_orbit = self._orbit
-            self._orbit.on_photo_ordered()
-            self._photo_pass = self._pass
-            if self._pass is not None:
-                self._pass.on_photo_ordered()
+            self._pending = PendingView(self._orbit, self._pass)
+            self._orbit.unread_circling_s = 0.0
 
     def _end_pass(self) -> None:
         """End any pass that is under way, and report it unless one of its photos is in flight."""

@@ -329,9 +329,6 @@ class Orbit:
         """Whether the camera has left the cluster, or has not been known to be there for long."""
         self._has_rival = False
         """Whether the last tag that the camera was seen to point at is another one."""
-        self._pan_since_order = np.zeros(2)
-        self._ordered_deg: Direction = (0.0, 0.0)
-        """The direction in which the last photo was ordered."""
         self.unread_circling_s = 0.0
         """How long the camera has circled without ordering a photo or reading the tag."""
         self.restart()
@@ -350,16 +347,10 @@ class Orbit:
         """Forget for how long the camera has stopped, because the operator was asked to."""
         self._moved_s = self.time_s
 
-    def on_photo_ordered(self) -> None:
-        """Remember the camera's place, from which it moves on while the photo is being saved."""
-        self._ordered_deg = self.direction_deg
-        self.unread_circling_s = 0.0
-        self._pan_since_order = np.zeros(2)
-
-    def record_photo(self) -> None:
-        """Record a view where the last photo was ordered, and measure later pans from its aim."""
-        self.views_deg.append(self._ordered_deg)
-        self._pan = self._pan_since_order
+    def record_view(self, direction_deg: Direction, pan: Floats) -> None:
+        """Add a saved view, from whose aim the camera has since moved by the (2,) `pan`."""
+        self.views_deg.append(direction_deg)
+        self._pan = pan
 
     def advance(self, aim: Aim) -> None:
         """Update the camera's direction, whether it is on target, and when it last moved.
@@ -375,7 +366,6 @@ class Orbit:
         self._tag = tag
         self.time_s = aim.time_s
         self._pan = self._pan + aim.pan
-        self._pan_since_order = self._pan_since_order + aim.pan
         if (aimed := aim.seen.aimed or tag) is not None:
             self._has_rival = aimed.id != self.tag_id
         if aim.time_s - self._aimed_s > SUSPENDED_S:
@@ -476,12 +466,10 @@ class ViewSelector:
         self.orbit = orbit
         self._vertices = [(orbit.direction_deg, 0.0)]
         """Directions along the path, each with the length of the path up to it."""
-        self._length_deg = 0.0
+        self.length_deg = 0.0
         """The length of the path up to the camera."""
         self._viewed_deg = 0.0
         """The length of the path up to the last view."""
-        self._ordered_deg = 0.0
-        """The length of the path up to the last photo that was ordered."""
         self._reach_deg = 0.0
         """The estimated half width of the loop, from the farthest that the path has reached."""
         self._begun_s = math.inf
@@ -495,21 +483,17 @@ class ViewSelector:
         here_deg = self.orbit.direction_deg
         vertex_deg, length_deg = self._vertices[-1]
         step_deg = math.dist(here_deg, vertex_deg)
-        self._length_deg = length_deg + step_deg
+        self.length_deg = length_deg + step_deg
         if step_deg >= VERTEX_DEG:
-            self._vertices.append((here_deg, self._length_deg))
+            self._vertices.append((here_deg, self.length_deg))
         right_deg, up_deg = here_deg
         self._reach_deg = max(self._reach_deg, math.hypot(right_deg, RISE_WEIGHT * up_deg))
         if math.hypot(*here_deg) >= MIN_STEP_DEG:
             self._begun_s = min(self._begun_s, self.orbit.time_s)
 
-    def on_photo_ordered(self) -> None:
-        """Remember the path's length, which grows while the photo is being saved."""
-        self._ordered_deg = self._length_deg
-
-    def record_view(self) -> None:
-        """Record the path length at the view just saved, from which the next one is spaced."""
-        self._viewed_deg = self._ordered_deg
+    def record_view(self, length_deg: float) -> None:
+        """Record the path length at a saved view, from which the next one is spaced."""
+        self._viewed_deg = length_deg
 
     @property
     def views(self) -> int:
@@ -546,16 +530,16 @@ class ViewSelector:
             math.dist(orbit.direction_deg, view_deg) for view_deg in orbit.views_deg
         )
         chord_deg = math.hypot(*orbit.direction_deg)  # The direct distance from the start.
-        is_straight = chord_deg >= STRAIGHTNESS * self._length_deg
+        is_straight = chord_deg >= STRAIGHTNESS * self.length_deg
         if is_straight and self.views < ARC_VIEWS:
-            is_reached = self._length_deg >= STEP_DEG * self.views
+            is_reached = self.length_deg >= STEP_DEG * self.views
             return nearest_view_deg >= MIN_STEP_DEG and (is_reached or orbit.has_stopped)
 
         # The path is treated as a loop, whose expected length shrinks if it is narrower than usual.
         loop_deg = LOOP_DEG * min(self._reach_deg / OVAL_DEG[0], 1.0)
         # The last view comes half a step before the expected end, in case the loop is shorter.
         step_deg = (loop_deg - self._viewed_deg) / (PASS_VIEWS - self.views + 0.5)
-        is_reached = self._length_deg >= self._viewed_deg + max(step_deg, STEP_DEG)
+        is_reached = self.length_deg >= self._viewed_deg + max(step_deg, STEP_DEG)
         if is_reached and nearest_view_deg >= MIN_STEP_DEG:
             return True
         return self._is_movement_over and nearest_view_deg >= STEP_DEG
@@ -587,7 +571,7 @@ class ViewSelector:
         has_come_back = any(
             math.dist(self.orbit.direction_deg, vertex_deg) < RETURN_DEG
             for vertex_deg, length_deg in self._vertices
-            if self._length_deg - length_deg >= MIN_LOOP_DEG
+            if self.length_deg - length_deg >= MIN_LOOP_DEG
         )
         # Half of a figure eight has come back too, but with no more views than an arc.
         has_closed_loop = has_come_back and self.views > ARC_VIEWS
@@ -596,6 +580,29 @@ class ViewSelector:
         is_leaving = not self.orbit.is_on_target
         has_paused = self.is_complete and self.orbit.stopped_s >= MAX_PAUSE_S
         return has_closed_loop or is_leaving or has_paused
+
+
+class PendingView:
+    """Where a photo was ordered. The camera moves on, and its pass may end, before it is saved."""
+
+    def __init__(self, orbit: Orbit, selector: ViewSelector | None) -> None:
+        """Note the camera's present position. `selector` is None outside a pass."""
+        self.orbit = orbit
+        self.selector = selector
+        self._direction_deg = orbit.direction_deg
+        self._length_deg = 0.0 if selector is None else selector.length_deg
+        self._pan = np.zeros(2)
+        """The pan since the order."""
+
+    def advance(self, aim: Aim) -> None:
+        """Add the pan of the latest preview."""
+        self._pan = self._pan + aim.pan
+
+    def record(self) -> None:
+        """Add the saved photo to the views of its orbit and its pass."""
+        self.orbit.record_view(self._direction_deg, self._pan)
+        if self.selector is not None:
+            self.selector.record_view(self._length_deg)
 
 
 class ExtraView:
