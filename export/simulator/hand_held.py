@@ -19,10 +19,10 @@ from export.simulator.passes import LOOP_S, SimulatedPass
 from export.simulator.plan import BlockPlan
 from export.simulator.truth import Truth
 from export.simulator.wind import draw_wind
-from fieldcam.camera.interface import PREVIEW_INTERVAL_S
 from fieldcam.camera.recording import IDLE_S
 from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE
 from fieldcam.types import Preview, RawPair
+from fieldcam.types.aiming import PREVIEW_INTERVAL_S
 from fieldcam.types.fruitlet_lists import PASS_VIEWS
 
 REACTION_S = 0.4

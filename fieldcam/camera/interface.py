@@ -8,8 +8,6 @@ from fieldcam.types import Calibration, Preview, RawPair, SideBySideFrame
 
 CAPTURE_TIMEOUT_S = 5.0
 """The timeout for a triggered pair."""
-PREVIEW_INTERVAL_S = 0.125
-"""The time between the previews of a walk."""
 MAX_PHOTO_DELAY_S = 0.75
 """For how long after a preview its photo can be ordered. A hand can then be at another cluster."""
 

@@ -11,6 +11,12 @@ import numpy as np
 from fieldcam.types import Calibration, EntryId, Floats, TagPose
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 
+PREVIEW_INTERVAL_S = 0.125
+"""The time between the previews of a walk."""
+SUSPENDED_S = 5.0
+"""How long a pass waits while it is unknown whether the camera points at its cluster."""
+SUSPENDED_PREVIEWS = round(SUSPENDED_S / PREVIEW_INTERVAL_S)
+"""The same wait, for code that has no frame times."""
 AIM_MM = 80.0
 """A tag within this distance of the image's center line is being aimed at."""
 OVAL_DEG = (55.0, 30.0)

@@ -16,7 +16,7 @@ import cv2
 import numpy as np
 
 from fieldcam.types import BoolMask, Calibration, Floats, ImageU8, Region, TagPose
-from fieldcam.types.aiming import ImageMotion, PreviewResult, Relocalization
+from fieldcam.types.aiming import SUSPENDED_PREVIEWS, ImageMotion, PreviewResult, Relocalization
 from fieldcam.vision.tags import SHADOW_CURVES, TagHint, detect_tags
 
 HINT_PREVIEWS, HINT_SIDES = 16, 1.5
@@ -42,8 +42,6 @@ Some corners always seem to be found again, even in another scene, but they move
 """
 CERTAIN_CORNERS = 30
 """If this many corners move as a neighbor does, two images show the same place."""
-KEYFRAME_PREVIEWS = 40
-"""For how many previews the last image before a loss of the motion is sought again."""
 NEIGHBOR_PX, SAME_FLOW_PX = 30.0, 2.0
 CARD_RADIUS = 1.5
 """How far a tag's card reaches from its center, relative to the tag's corners."""
@@ -127,7 +125,7 @@ class PreviewSequence:
         if self._keyframe is None and seen.motion is None:
             self._keyframe = self._before
             self._keyframe_age = 1
-        if seen.aimed is not None or self._keyframe_age > KEYFRAME_PREVIEWS:
+        if seen.aimed is not None or self._keyframe_age > SUSPENDED_PREVIEWS:
             self._keyframe = None
         if self._keyframe is None or self._keyframe is self._before:
             return None

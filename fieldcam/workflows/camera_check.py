@@ -21,16 +21,12 @@ from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.camera import log
 from fieldcam.camera.discovery import CameraFinder
 from fieldcam.camera.grab import GrabbedPair, grab_pairs
-from fieldcam.camera.interface import (
-    CAPTURE_TIMEOUT_S,
-    PREVIEW_INTERVAL_S,
-    StereoCamera,
-    StreamStatus,
-)
+from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera, StreamStatus
 from fieldcam.camera.rig.device import UsbStereoRig
 from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.errors import FieldcamError, IncompleteFrameError
 from fieldcam.types import Preview
+from fieldcam.types.aiming import PREVIEW_INTERVAL_S
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.previews import PreviewProcess
 

@@ -15,16 +15,14 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fieldcam.camera.autocapture.orbit import (
-    SUSPENDED_S,
     Aim,
     ExtraView,
     Orbit,
     PendingView,
     ViewSelector,
 )
-from fieldcam.camera.interface import PREVIEW_INTERVAL_S
 from fieldcam.types import ScanState, TagPose, WalkRoute
-from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
+from fieldcam.types.aiming import SUSPENDED_PREVIEWS, Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
@@ -34,8 +32,6 @@ MAX_PASSES, MAX_FAILURES = 2, 2
 """The complete passes of one stay, and the failed photos in a row, before the operator must ask."""
 SLOW_SAVE_S = 1.0
 """If a photo is not saved after this long, the operator is asked to wait."""
-MAX_MISSED_PREVIEWS = round(SUSPENDED_S / PREVIEW_INTERVAL_S)
-"""After this many previews without a frame, the camera may point anywhere."""
 
 
 class PhotoRole(Enum):
@@ -431,7 +427,7 @@ class CaptureMachine:
             The guidance to show with the frame, or None if there is no frame or the preview is off.
         """
         self._missed_previews = self._missed_previews + 1 if seen is None else 0
-        if self._missed_previews >= MAX_MISSED_PREVIEWS:
+        if self._missed_previews >= SUSPENDED_PREVIEWS:
             self._lose_sight()
         # A frame may still have been in the analysis when its camera was lost.
         if seen is None or not self._is_live or self._camera is CameraState.LOST:

@@ -14,6 +14,7 @@ from fieldcam.types import Floats, TagPose
 from fieldcam.types.aiming import (
     AIM_MM,
     OVAL_DEG,
+    SUSPENDED_S,
     Coverage,
     Direction,
     ImageMotion,
@@ -77,8 +78,6 @@ MAX_PAUSE_S = 1.8
 """A longer stop ends a complete pass. An incomplete one waits for the movement to go on."""
 AWAY_S, UNREAD_S, MAX_LOOP_S = 0.5, 16.0, 25.0
 """How long the camera may point elsewhere, the tag may be unreadable, and a loop may take."""
-SUSPENDED_S = 5.0
-"""How long a pass waits while it is unknown whether the camera points at its cluster."""
 GAP_S = 0.75
 """A hand can reach another cluster in this time, so only a certain match bridges a longer gap."""
 

@@ -12,10 +12,9 @@ from time import monotonic
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.autocapture.machine import Pace
-from fieldcam.camera.interface import PREVIEW_INTERVAL_S
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.types import Preview
-from fieldcam.types.aiming import Guide, PreviewResult, RingSource
+from fieldcam.types.aiming import PREVIEW_INTERVAL_S, Guide, PreviewResult, RingSource
 from fieldcam.worker.previews import PreviewAnalyzer
 from fieldcam.workflows.walk.messages import Listener, Previewed, TaskFailed
 from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S

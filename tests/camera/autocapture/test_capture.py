@@ -13,7 +13,6 @@ from support.hand import FRAME_S, Frames, Hand, cover, stall
 
 from fieldcam.camera.autocapture.machine import (
     MAX_FAILURES,
-    MAX_MISSED_PREVIEWS,
     MAX_PASSES,
     CaptureMachine,
     MoveTo,
@@ -21,9 +20,17 @@ from fieldcam.camera.autocapture.machine import (
     PassStarted,
     TakePhoto,
 )
-from fieldcam.camera.autocapture.orbit import ARC_VIEWS, SUSPENDED_S
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.types import Floats, ScanState, Stop, WalkRoute
-from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult, Relocalization
+from fieldcam.types.aiming import (
+    SUSPENDED_PREVIEWS,
+    SUSPENDED_S,
+    Cue,
+    Guide,
+    ImageMotion,
+    PreviewResult,
+    Relocalization,
+)
 from fieldcam.types.fruitlet_lists import PASS_VIEWS, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.state import CameraState
 
@@ -533,7 +540,7 @@ def test_operator_is_at_a_cluster_only_once_the_camera_has_pointed_at_it(
 
 def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:
     operator.play(operator.hand.hold(1))
-    for _ in range(MAX_MISSED_PREVIEWS):
+    for _ in range(SUSPENDED_PREVIEWS):
         operator.machine.on_preview(None)
         operator.obey()
     assert (operator.heard[-1], operator.machine.subject) == (PassEnded(TAG, 1, False), None)

@@ -7,13 +7,12 @@ from dataclasses import replace
 from queue import SimpleQueue
 from unittest.mock import patch
 
-from fieldcam.camera.autocapture.machine import MAX_MISSED_PREVIEWS
 from fieldcam.camera.interface import MAX_PHOTO_DELAY_S
 from fieldcam.errors import CameraUnpluggedError, FlashError, LatePhotoError
 from fieldcam.season.commands.navigation import PhotoRequest
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import Preview, Reason, ReasonCode, SavedCapture, Status, Verdict
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.aiming import SUSPENDED_PREVIEWS, PreviewResult
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.previews import PreviewFeed
 from fieldcam.workflows.walk.shutter import Shutter, ShutterCallbacks
@@ -161,7 +160,7 @@ class SteppedWalk:
 
     def withhold_frames(self) -> None:
         """Let a camera that stays connected send no frame for some seconds."""
-        for _ in range(MAX_MISSED_PREVIEWS):
+        for _ in range(SUSPENDED_PREVIEWS):
             self.feed.deliver(None, None)
             self.settle()
 
