@@ -4,9 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import product
 
-from export.data.render_sweeps import (
-    ViewTruth,
-)
+from export.data.render_sweeps import ViewTruth
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
 from export.evaluate.passes import ClusterCount

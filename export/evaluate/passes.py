@@ -7,9 +7,7 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import cache, partial
 from typing import Annotated
 
-from export.data.render_sweeps import (
-    MAX_CLUSTERS,
-)
+from export.data.render_sweeps import MAX_CLUSTERS
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
 from export.evaluate.operators import Operator, check_cluster
@@ -104,9 +102,9 @@ def evaluate_passes(
 
     `python -m export evaluate-passes --seed N` circles each cluster on two days with an unsteady
     hand, and half of them in wind. The app chooses, saves and analyzes the views, on a simulated
-    clock. If a pass breaks off, the operator circles once more. It scores the lists, the crop load,
-    and simulated operators who check the lists. It also prints the rates of misses and strays that
-    the simulated blocks use.
+    clock. If a pass breaks off, the operator circles once more. The report scores the lists, the
+    crop load, and simulated operators who check the lists. It also gives the rates of misses and
+    false positives that the simulated blocks use.
 
     Each cluster's data folder is kept for this version, so an interrupted run resumes, and a change
     to the tracker is judged without rendering.

@@ -66,7 +66,8 @@ def circle(store: Store, visit: EntryId, camera: HandHeldCamera, attempt: int) -
     def react(message: messages.Message) -> None:
         match message:
             case messages.Saved(capture):
-                loop.truths[capture.key] = describe_view(camera.truths[-1], camera.calibration)
+                assert camera.last_truth is not None
+                loop.truths[capture.key] = describe_view(camera.last_truth, camera.calibration)
             case PassStarted():
                 camera.start_loop()
             case PassEnded():

@@ -91,6 +91,7 @@ class HandHeldCamera:
         """Approach a cluster of a block whose camera is one of `STREAMS`. Attempts count from 0."""
         self._stream = STREAMS[block.camera]
         self._has_flash = block.camera is CameraPreset.FLASH_RIG
+        self._index = index
         self._day = day
         self._attempt = attempt
         rng = np.random.default_rng([block.clusters[index].seed, 15, day, attempt])
@@ -124,8 +125,9 @@ class HandHeldCamera:
         """When the longest gap begins, from the start of the loop. Afterward, it is infinity."""
         self._time_s = 0.0
         self._end_s = PATIENCE_S
-        self.truths: list[Truth] = []
-        """The ground truth of each photo so far."""
+        self._photo_count = 0
+        self.last_truth: Truth | None = None
+        """The ground truth of the latest photo."""
         self.on_end: Callable[[], None] = lambda: None
         """Is called in place of each preview after the last."""
 
@@ -155,11 +157,11 @@ class HandHeldCamera:
     def capture(self, deadline_s: float, at_s: float | None = None) -> RawPair:
         """Render the pair that the last preview leads to."""
         time_s = self._time_s + self._stream.photo_delay_s
-        images, truth = self.filmed.render_pair(time_s, self._stream.photo_exposure_s)
+        images, self.last_truth = self.filmed.render_pair(time_s, self._stream.photo_exposure_s)
         self._time_s += self._stream.photo_pause_s
-        self.truths.append(truth)
+        self._photo_count += 1
         taken_at = FIRST_DAY + timedelta(days=self._day, minutes=self._attempt, seconds=time_s)
-        raw = make_raw_pair(images, self._day, self._attempt, len(self.truths))
+        raw = make_raw_pair(images, self._day, self._index, self._photo_count)
         return replace(raw, taken_at=taken_at, right_serial=self.serials[1], time_s=time_s)
 
     def check_connected(self) -> None:

@@ -178,9 +178,7 @@ class SimulatedPass:
         view = self._blur(view, time_s, exposure_s)
         center_px = self.calibration.cx_px, self.calibration.cy_px
         # Noise that stayed in place would look like a scene at rest.
-        sensor = replace(
-            self.shot.sensor, seed=self.shot.sensor.seed + round(1000 * time_s), dirt=0
-        )
+        sensor = replace(self.shot.sensor, seed=self.shot.sensor.seed + round(1000 * time_s))
         return sensor.expose(view.radiance, view.depth_mm, center_px)
 
     def _make_renderer(self, time_s: float) -> Renderer:

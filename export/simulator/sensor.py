@@ -80,6 +80,7 @@ class Sensor:
             bayer=False,
             sharpening=0.0,
             jpeg_quality=None,
+            dirt=0,
         )
 
     def expose(self, radiance: F32, depth_mm: F32, center_px: tuple[float, float]) -> ImageU8:
