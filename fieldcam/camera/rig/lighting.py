@@ -62,7 +62,7 @@ class LightingSwitch:
         self.is_flash_on = True
         for right in rig.cameras[1:]:
             right.discard_frames()  # Switching its line may have triggered it.
-            rig.pairing.restart()  # Only the left camera has counted the previews.
+            rig.pairing.forget_block_ids()  # Only the left camera has counted the previews.
 
     def _set_exposure(self, exposure_us: float) -> None:
         if exposure_us != self._exposure_us:

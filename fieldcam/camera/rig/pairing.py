@@ -1,7 +1,8 @@
 """Pairing of the frames from one trigger, for each stereo layout.
 
-Frames are never paired by arrival order. Two cameras are paired by their corrected clocks, or by
-block ID if a clock is missing. A single camera is paired by block ID.
+Frames are never paired by arrival order. Two cameras are paired by their corrected clocks. If a
+clock cannot be latched, both their block IDs and their timestamps must advance alike. A single
+camera is paired by block ID.
 """
 
 from abc import ABC, abstractmethod
@@ -20,6 +21,8 @@ from fieldcam.types import ImageU8, PixelFormat, RawPair
 
 TOLERANCE_NS = 10_000_000
 """Well above the clock latching error on a busy bus, and well below the time between exposures."""
+MAX_RELATIVE_DRIFT = 2e-4
+"""The most by which two cameras' clocks differ in rate, if each crystal is within 100 ppm."""
 LAYOUT_DESCRIPTIONS = {
     StereoLayout.TWO_DEVICES: "a single image",
     StereoLayout.SIDE_BY_SIDE: "a side-by-side pair",
@@ -69,6 +72,9 @@ class Pairing(ABC):
     def restart(self) -> None:  # noqa: B027 (most keep nothing that could be wrong)
         """Reset after a lost frame or after the streams were rearmed."""
 
+    def forget_block_ids(self) -> None:  # noqa: B027 (one camera cannot get ahead of itself)
+        """Allow for exposures that only one of the cameras has counted."""
+
 
 class TwoCameraPairing(Pairing):
     """Pairing for two cameras on one trigger.
@@ -78,21 +84,38 @@ class TwoCameraPairing(Pairing):
 
     _ahead: int | None = None
     """The left camera's block ID lead since the last restart."""
+    _last_times_ns: tuple[int, int] | None = None
+    """The left and right timestamps of the last pair, each on its camera's clock."""
 
     def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
-        """Pair two frames by their clocks, or else by their block IDs."""
+        """Pair two frames by their clocks, or else by comparison with the last pair."""
         (left,), (right,) = received
         if left.host_time_ns is not None and right.host_time_ns is not None:
             is_same_exposure = abs(left.host_time_ns - right.host_time_ns) <= TOLERANCE_NS
         else:
             ahead = left.block_id - right.block_id
             self._ahead = ahead if self._ahead is None else self._ahead
-            is_same_exposure = ahead == self._ahead
-        return FramePair(left, right) if is_same_exposure else None
+            is_same_exposure = ahead == self._ahead and self._has_equal_intervals(left, right)
+        if not is_same_exposure:
+            return None
+        self._last_times_ns = left.device_time_ns, right.device_time_ns
+        return FramePair(left, right)
 
     def restart(self) -> None:
-        """Forget the block ID offset."""
+        """Forget the last pair."""
         self._ahead = None
+        self._last_times_ns = None
+
+    def forget_block_ids(self) -> None:
+        """Forget the block ID offset, so that only the timestamps check the next pair."""
+        self._ahead = None
+
+    def _has_equal_intervals(self, left: SideFrame, right: SideFrame) -> bool:
+        if self._last_times_ns is None or 0 in self._last_times_ns:  # Timestamps are optional.
+            return True
+        left_ns = left.device_time_ns - self._last_times_ns[0]
+        right_ns = right.device_time_ns - self._last_times_ns[1]
+        return abs(left_ns - right_ns) <= TOLERANCE_NS + MAX_RELATIVE_DRIFT * left_ns
 
 
 class SplitPairing(Pairing):

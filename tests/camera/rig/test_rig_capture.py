@@ -210,6 +210,7 @@ def test_cameras_without_a_timestamp_latch_work(
             rig.capture(BRIEF_S)
         for _ in range(3):
             assert_pair(rig.capture(DEADLINE_S))
+            assert rig.preview(DEADLINE_S) is not None
 
 
 def test_settings_file_corrects_swapped_cameras(bench: Bench) -> None:

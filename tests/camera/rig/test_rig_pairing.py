@@ -2,6 +2,7 @@
 
 import random
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import numpy as np
@@ -76,6 +77,21 @@ def test_without_a_clock_block_ids_realign_after_a_loss() -> None:
     assert [paired(5, 9), paired(6, 10), paired(7, 10), paired(8, 12)] == [True, True, False, True]
     pairing.restart()
     assert paired(9, 12)
+
+
+@given(twins, twins, st.integers(5, 600), st.integers(-3, 3))
+def test_without_a_latch_timestamps_check_a_photo_after_previews(
+    left: Twin, right: Twin, trigger: int, apart: int
+) -> None:
+    def expose(twin: Twin, ordinal: int, block_id: int) -> list[SideFrame]:
+        time_ns = twin.time_ns(HOST_EPOCH_NS + ordinal * PERIOD_NS)
+        return [replace(half(block_id), device_time_ns=time_ns)]
+
+    pairing = PAIRINGS[StereoLayout.TWO_DEVICES]()
+    assert pairing.pair([expose(left, 1, 1), expose(right, 1, 1)]) is not None
+    pairing.forget_block_ids()
+    pair = pairing.pair([expose(left, trigger, 9), expose(right, trigger + apart, 2)])
+    assert (pair is not None) == (apart == 0)
 
 
 @pytest.mark.parametrize("first", [0, 1])
