@@ -33,7 +33,7 @@ FIGURES = {
     "exact_count_pct": ("exact", "clusters", 100),
     "false_done_pct": ("false_done", "done", 100),
     "question_pct": ("questions", "scans", 100),
-    "doubted_pct": ("doubted", "clusters", 100),
+    "unlike_last_visit_pct": ("unlike_last_visit", "clusters", 100),
     "size_mae_mm": ("size_error_mm", "sizes", 1),
     "rate_mae_mm_per_day": ("rate_error", "right", 1),
     "within_1.96_sd_pct": ("covered", "sizes", 100),
@@ -161,7 +161,7 @@ def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
     yield from ((f"lost: {cause}", 1) for each, cause in causes.items() if each not in right)
     yield from (("trackable", len(trackable)), ("trackable_right", len(trackable & right)))
     yield from (("right", len(right)), ("stayed", len(after_mm)), ("clusters", 1))
-    yield "doubted", last.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+    yield "unlike_last_visit", last.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     yield "exact", len(last.fruitlets) == len(before_mm)
 
 

@@ -5,7 +5,7 @@ and to limit what an untrusted file can cost. `Subprocess` is the parent's side 
 child's. Requests are pickled. Each gets one reply, which is preceded by its four-byte length.
 
 `FunctionProcess` and `run_task` build on these to call ordinary functions. They do not use
-multiprocessing, because it would import the script of whoever calls fieldcam's API a second time.
+multiprocessing, because it would import a script that calls fieldcam's API a second time.
 """
 
 import math

@@ -392,14 +392,14 @@ class Scan:
 
         listed = self._listed
         sized = listed.count(Presence.SIZED)
-        doubts = [reason.text for reason in self.problems]
-        if not doubts and listed.unsettled:
-            doubts.append("Not every fruitlet has a size.")
+        cautions = [reason.text for reason in self.problems]
+        if not cautions and listed.unsettled:
+            cautions.append("Not every fruitlet has a size.")
         if listed.ambiguity is not None:
-            doubts.append("Check that this is the tag's cluster.")
-        status = Status.CONFIRM if doubts else Status.ACCEPT
+            cautions.append("Check that this is the tag's cluster.")
+        status = Status.CONFIRM if cautions else Status.ACCEPT
         counts = f"{sized} of {len(listed.fruitlets)} sized"
-        banner = Banner(status if sized else Status.RETAKE, " ".join(doubts), counts)
+        banner = Banner(status if sized else Status.RETAKE, " ".join(cautions), counts)
         picture = draw_overlay(decode_stored(png, "view.png"), result, footnote, banner)
         close_ups = {
             rows[ref]: close_up for ref, close_up in self._filmed.close_ups.items() if ref in rows

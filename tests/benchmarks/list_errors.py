@@ -6,7 +6,7 @@ error are against the forecast from the same block's exact sizes. An interval is
 crop load of the whole orchard, and the target is anywhere from 50% below to 50% above that. Counts
 are right, and no list is repaired. Seeds below `FIRST_SEED` are for development.
 
-A second table has blocks with doubted scans, half of which are of stripped clusters.
+A second table has blocks with ambiguous scans, half of which are of stripped clusters.
 
 The phone cases have the stereo camera's daylight errors, and not errors measured with a phone.
 """
@@ -118,8 +118,8 @@ def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
     return judge(without, best, truth), judge(counted, best, truth)
 
 
-def run_doubted_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, bool]:
-    """Simulate a block in which a fraction of the later scans is doubted.
+def run_ambiguous_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, bool]:
+    """Simulate a block in which a fraction of the later scans is ambiguous.
 
     Returns:
         Whether the advice waits for those scans, whether it is wrong, whether it would be wrong if
@@ -130,11 +130,11 @@ def run_doubted_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, boo
     truth *= 1 - fraction / 2  # The stripped clusters bear nothing.
     plan = CropPlan(BLOOM_CLUSTERS, round(truth * rng.uniform(0.5, 1.5)))
     tags = [cluster.tag_id for cluster in planned.clusters]
-    doubted = rng.permutation(tags)[: round(fraction * CLUSTERS)].tolist()
+    ambiguous = rng.permutation(tags)[: round(fraction * CLUSTERS)].tolist()
     sized = measured_block(
         planned, Measuring(SizeSource.CAMERA, DAYS, True, True, ListErrors()), seed
     )
-    block = doubt_last_scans(add_list_errors(sized, DAYLIGHT, seed), doubted)
+    block = doubt_last_scans(add_list_errors(sized, DAYLIGHT, seed), ambiguous)
 
     report = compute_growth_report(block, plan=plan)
     question = report.recommendation.question
@@ -146,7 +146,7 @@ def run_doubted_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, boo
 
 
 def doubt_last_scans(block: BlockRecord, tags: Collection[int]) -> BlockRecord:
-    """Return a block in which some clusters have a doubted scan on the last visit."""
+    """Return a block in which some clusters have an ambiguous scan on the last visit."""
     first, last = block.visits
     fruitlets = []
     for fruitlet in block.fruitlets:
@@ -228,7 +228,7 @@ def main() -> None:
             "| --- | ---: | ---: | ---: | ---: |\n"
         )
         for fraction in DOUBTED_FRACTIONS:
-            shares = np.mean(list(pool.map(partial(run_doubted_trial, fraction), seeds)), axis=0)
+            shares = np.mean(list(pool.map(partial(run_ambiguous_trial, fraction), seeds)), axis=0)
             cells = " | ".join(f"{share:.1%}" for share in shares)
             sys.stdout.write(f"| {fraction:.0%} | {cells} |\n")
 

@@ -94,7 +94,7 @@ def test_enough_rates_are_right_and_few_are_wrong(
     figures = compute_figures(list(map(score_cluster, loops)))
     assert figures["right_rate_pct"][0] >= right_pct
     assert figures["wrong_rate_pct"][0] <= wrong_pct
-    assert figures["doubted_pct"][0] <= 7
+    assert figures["ambiguous_pct"][0] <= 7
     assert sum(map(takes_stray, loops, loops[1:])) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
 
@@ -127,14 +127,14 @@ def test_number_of_a_ruled_out_fruit_does_not_join_it_to_its_successor() -> None
     )
 
 
-def test_confirming_a_doubted_list_gives_no_rates_or_falls_from_another_cluster(
+def test_confirming_a_ambiguous_list_gives_no_rates_or_falls_from_another_cluster(
     clusters: list[PassedCluster],
 ) -> None:
     """In version 0.8.0, it gave rates between unrelated fruit in about half of such cases."""
     pairs = (edit_last(one.scans[0], other.scans[1]) for one, other in pairwise(clusters))
-    doubted = [scans for scans in pairs if scans.listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT]
-    assert len(doubted) >= 3
-    for scans in doubted:
+    ambiguous = [scans for scans in pairs if scans.listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT]
+    assert len(ambiguous) >= 3
+    for scans in ambiguous:
         alone = scans.select(scans.scans[0].day).mark_other_cluster().select(scans.day)
         for listed in scans.confirm(is_at_tree=True).listed, alone.confirm(is_at_tree=True).listed:
             assert not any(row.rate_mm_per_day for row in listed.fruitlets)

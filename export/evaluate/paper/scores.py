@@ -308,7 +308,7 @@ class _Run:
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
         """Track one cluster with this run's matching method and add its scores to the totals."""
         tracking = track_fruitlets(cluster.visits, self.method)
-        # The paper scores the matches of every cluster, also those of a doubted last scan.
+        # The paper scores the matches of every cluster, also those of an ambiguous last scan.
         tracks = tracking.unknown.get(cluster.visits[-1].day, tracking).tracks
         self.clusters[cluster.tag_id] = list_visits(tracking)
         self.association += score_association(cluster, tracks)

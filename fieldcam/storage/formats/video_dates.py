@@ -36,7 +36,7 @@ def find_recording_time(
         name: The file's name.
 
     Returns:
-        The time, and another one that the file may mean instead, or None if there is no such doubt.
+        The time, and another one that the file may mean instead, or None if it is unambiguous.
         A time in UTC is converted to this computer's time zone.
     """
     if (by_apple := _parse_time(metadata.get(APPLE_DATE, ""))) is not None:
@@ -54,8 +54,8 @@ def find_recording_time(
     if_local = created.astimezone(UTC).replace(tzinfo=None).astimezone()
     # A name that is much later than the container's time is that of an export.
     if named is None or not has_time or named >= created + MAX_ZONE_OFFSET:
-        is_doubtful = if_utc.hour not in DAYLIGHT_HOURS and if_local.hour in DAYLIGHT_HOURS
-        return if_utc, if_local if is_doubtful else None
+        is_ambiguous = if_utc.hour not in DAYLIGHT_HOURS and if_local.hour in DAYLIGHT_HOURS
+        return if_utc, if_local if is_ambiguous else None
     if NAMED_IN_UTC.search(name) or abs(named - if_local) > SAME_CLOCK:
         return named, None
     # The name repeats the container, so both are in UTC or neither is. Nobody films by night.

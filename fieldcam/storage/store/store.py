@@ -197,7 +197,7 @@ class Store(StoreReader):
     def __init__(self, folder: DataFolder, space: DiskSpace, clock: Clock = now) -> None:
         """Open the folder, and bring its log and its database into agreement."""
         self.operator = ""
-        """The name of whoever makes the new entries, or empty if that is unknown."""
+        """The name of the person who makes the new entries, or empty if that is unknown."""
         self.reconciled = Reconciled()
         """What had to be repaired on opening."""
         self.database_path = find_database(folder.path)

@@ -141,7 +141,7 @@ def import_captures(
 
 
 def _ask_for_tag_size(request: ImportRequest, block: str) -> ImportRequest:
-    """Return a request with the tags' size, if a phone needs it, and with any doubt answered."""
+    """Return a request with the tags' size, if a phone needs it, and ask about any warning."""
     from fieldcam.season.commands.blocks import (
         check_tag_size_change,
         find_measured_tag_size_mm,

@@ -47,7 +47,7 @@ class Tune(StrEnum):
     STOP = "stop"
     DONE = "done"
     QUESTION = "question"
-    TROUBLE = "trouble"
+    ERROR = "error"
 
 
 _NOTES = {
@@ -62,10 +62,10 @@ _NOTES = {
     Tune.STOP: ((880, 880, 0.09), (587, 587, 0.16)),
     Tune.DONE: ((784, 784, 0.08), (988, 988, 0.08), (1319, 1319, 0.14)),
     Tune.QUESTION: ((660, 660, 0.12), (0, 0, 0.06), (660, 990, 0.16)),
-    Tune.TROUBLE: ((330, 330, 0.12), (262, 262, 0.12), (196, 196, 0.2)),
+    Tune.ERROR: ((330, 330, 0.12), (262, 262, 0.12), (196, 196, 0.2)),
 }
 """Each note's first and last frequency in Hz, and its length in seconds."""
-RINGS = {Tune.PHOTO: 0, Tune.CIRCLE: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.TROUBLE: 3}
+RINGS = {Tune.PHOTO: 0, Tune.CIRCLE: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.ERROR: 3}
 """The bells in place of a tune. Any other gets two, which means to look at the screen."""
 BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""

@@ -89,7 +89,7 @@ def test_unknown_scan_stays_to_do_until_a_good_loop(
 
 
 @pytest.mark.integration
-def test_one_photo_needs_no_key_and_replaces_a_doubted_loop(walk: OrchardWalk) -> None:
+def test_one_photo_needs_no_key_and_replaces_a_ambiguous_loop(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     walk.send(ask("set_preview", True, False))
     walk.scene = Scene(TAG_ID, walk.state.day, CLUSTER[:3])
@@ -109,7 +109,7 @@ def test_failed_analysis_leaves_the_cluster_to_do(walk: OrchardWalk) -> None:
 
 
 @pytest.mark.integration
-def test_doubted_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -> None:
+def test_ambiguous_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     walk.send(do(finish_scan))
     third = add_views(walk.harness.made, 5, later(ring(SIZES_MM)))
@@ -150,7 +150,7 @@ def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None
 
 
 @pytest.mark.parametrize(("fruit", "degrees"), [((), 80), ((), 0), (OTHER_CLUSTER, 80)])
-def test_advice_waits_while_empty_or_doubted_scans_could_change_it(
+def test_advice_waits_while_empty_or_ambiguous_scans_could_change_it(
     walk: OrchardWalk, fruit: tuple[Fruit, ...], degrees: float
 ) -> None:
     def make_report(target: int) -> GrowthReport:
@@ -236,17 +236,17 @@ def shoot(walk: OrchardWalk, fruit: tuple[Fruit, ...]) -> None:
     walk.deliver_results()
 
 
-def test_photo_without_a_preview_supersedes_a_doubted_one_until_it_is_undone(
+def test_photo_without_a_preview_supersedes_a_ambiguous_one_until_it_is_undone(
     walk: OrchardWalk,
 ) -> None:
     shoot(walk, OTHER_CLUSTER)
     for tag_id in (12, TAG_ID):
         walk.send(do(go_to, tag_id))
-    doubted = walk.state.fruitlets
+    ambiguous = walk.state.fruitlets
     shoot(walk, CLUSTER)
     assert walk.state.fruitlets.outcome is ScanOutcome.MEASURED
     walk.send(do(undo_last))
-    assert walk.state.fruitlets == doubted
+    assert walk.state.fruitlets == ambiguous
 
 
 def test_one_retake_discards_all_of_an_empty_scan(walk: OrchardWalk) -> None:

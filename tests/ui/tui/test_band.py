@@ -44,7 +44,7 @@ def test_each_step_of_a_scan(tmp_path: Path) -> None:
         (replace(AIM, camera=CameraState.EXPOSING), (Tone.BUSY, "● PHOTO", None)),
         (replace(AIM, shown=shown_with(tmp_path)), (Tone.BUSY, "● MEASURING", None)),
         (replace(AIM, shown=shown_with(tmp_path, is_discarded=True)), look(AIM)),
-        (blurred, (Tone.BAD, "✗ RETAKE", Tune.TROUBLE)),
+        (blurred, (Tone.BAD, "✗ RETAKE", Tune.ERROR)),
         (with_step(asking, NextStep.LEFT), (Tone.ASK, "◀ MOVE LEFT", Tune.LEFT)),
         (with_step(asking, NextStep.RIGHT), (Tone.ASK, "▶ MOVE RIGHT", Tune.RIGHT)),
         (with_step(asking, NextStep.UP), (Tone.ASK, "▲ MOVE UP", Tune.UP)),
@@ -84,7 +84,7 @@ def test_trouble_is_audible_and_outranks_the_aim(tmp_path: Path, guide: Guide) -
         "✗ NO SIZES": replace(AIM, shown=shown_with(tmp_path, failure="It hung.")),
     }
     for headline, state in troubles.items():
-        assert look(state, guide) == (Tone.BAD, headline, Tune.TROUBLE)
+        assert look(state, guide) == (Tone.BAD, headline, Tune.ERROR)
         assert build_band(state, None, "The disk is full.").headline == "✗ NOT SAVED"
 
 

@@ -200,7 +200,7 @@ def test_picture_that_has_stopped_is_removed_and_heard_each_time(clock_s: list[f
             await wait_until(lambda: not phone.content.is_live)
             assert (phone.content.gauge, phone.content.headline) == (None, "✗ NO PICTURE")
 
-    assert drive(SMALL, script).sound.played == [Tune.TROUBLE] * 2
+    assert drive(SMALL, script).sound.played == [Tune.ERROR] * 2
 
 
 def test_slow_photo_removes_the_picture_without_an_alarm(clock_s: list[float]) -> None:
@@ -211,7 +211,7 @@ def test_slow_photo_removes_the_picture_without_an_alarm(clock_s: list[float]) -
         clock_s[0] = 3
         await wait_until(lambda: not phone.content.is_live)
         await driven.send(AIM)
-        assert Tune.TROUBLE not in driven.sound.played
+        assert Tune.ERROR not in driven.sound.played
         clock_s[0] = 6
         await wait_until(lambda: phone.content.headline == "✗ NO PICTURE")
 

@@ -195,7 +195,7 @@ def test_not_saved_warning_stays_until_next_save() -> None:
         await driven.send(Saved(SAVED, 12, 12.0), AIM)
         assert "NOT SAVED" not in driven.text
 
-    assert set(drive(SMALL, script).sound.played) == {Tune.TROUBLE, Tune.PHOTO}
+    assert set(drive(SMALL, script).sound.played) == {Tune.ERROR, Tune.PHOTO}
 
 
 def test_not_saved_warning_outlasts_its_pass_and_a_refusal() -> None:
@@ -221,7 +221,7 @@ def test_each_loss_of_the_camera_is_shown_and_sounded() -> None:
             await driven.send(CameraReady(missed="It was unplugged."))
             assert "The last photo was not taken: It was unplugged." in driven.text
 
-    assert drive(SMALL, script).sound.played == [Tune.TROUBLE] * 2
+    assert drive(SMALL, script).sound.played == [Tune.ERROR] * 2
 
 
 def test_late_keys_do_not_close_another_screen() -> None:

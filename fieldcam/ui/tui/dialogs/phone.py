@@ -107,8 +107,8 @@ async def ask_for_block(
         request = await app.push_screen_wait(FormDialog(question, fields, make))
         if request is None or request.block is None or request.tag_size_mm is None:
             return request
-        doubt = check_tag_size_change(request.tag_size_mm, load_block(data, request.block))
-        if not doubt or await app.push_screen_wait(YesNoDialog(doubt)):
+        warning = check_tag_size_change(request.tag_size_mm, load_block(data, request.block))
+        if not warning or await app.push_screen_wait(YesNoDialog(warning)):
             return request
         block = request.block
         day = str(request.day or "")

@@ -125,8 +125,8 @@ class ClusterScreen(Page):
         self._table.show(listed, _list_notes(history))
         self.query_one(TabbedContent).get_tab("list").label = text.format_list_title(history)
         if self._table.picked is None:
-            doubtful = (row for row in listed.fruitlets if row.may_be or row.is_uncertain)
-            rows = (*listed.unsettled, *doubtful)
+            uncertain = (row for row in listed.fruitlets if row.may_be or row.is_uncertain)
+            rows = (*listed.unsettled, *uncertain)
             first = next(iter((*rows, *listed.fruitlets)), None)
             self._table.pick(self._wanted or (first.number if first else None))
         self._wanted = None
@@ -247,7 +247,7 @@ class ClusterScreen(Page):
             self.walk.do(fruitlets.match, pick, number)
 
     def action_finish(self) -> None:
-        """Keep the displayed photo's scan as it is, although it does not count by itself."""
+        """Keep the displayed photo's scan as it is, although it would otherwise be left out."""
         shown = self._history.shown
         tag_id = self._history.tag_id
         if shown is None or tag_id is None or shown.capture.is_kept or shown.capture.is_discarded:

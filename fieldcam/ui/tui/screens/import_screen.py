@@ -1,4 +1,4 @@
-"""The Import screen, which shows a phone's passes as they are measured, and settles the doubts."""
+"""The Import screen, which shows a phone's passes and asks about those that are held back."""
 
 import re
 import shutil
@@ -274,7 +274,7 @@ class ImportScreen(FullScreen):
 
     @work(exclusive=True, group="settle")
     async def action_use(self) -> None:
-        """Use the selected pass despite its doubt, in place of those that it contradicts."""
+        """Use the selected pass despite its warning, in place of those that it contradicts."""
         if (row := self._row) is None:
             return
         conflicts = row.hold_reason.conflicts if row.hold_reason else ()

@@ -35,7 +35,7 @@ def to_notice(event: messages.Message) -> Notice | None:
         case messages.Refused(text, alternative):
             return Notice(format_refusal(text, alternative), bad=True)
         case messages.CorruptionFound(text):
-            return Notice(text, bad=True, tune=Tune.TROUBLE)
+            return Notice(text, bad=True, tune=Tune.ERROR)
         case messages.PositionLost(text) | messages.ProviderFailed(text):
             return Notice(text, bad=True)
         case messages.Saved(_, tag_id, duration_ms):
@@ -53,7 +53,7 @@ def to_notice(event: messages.Message) -> Notice | None:
                 return Notice(f"The photo was not used. {verdict.reasons[0].text}", bad=True)
             return Notice(text, is_routine=True)
         case AnalysisFailed(_, tag_id, error):
-            return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.TROUBLE)
+            return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.ERROR)
         case messages.CameraReady(missed, notes):
             last = (f"The last photo was not taken: {missed}",) if missed else ()
             return Notice(
@@ -62,13 +62,13 @@ def to_notice(event: messages.Message) -> Notice | None:
         case messages.CameraFailed(error, lost=True):
             return Notice(str(error), bad=True, is_routine=True)
         case messages.CameraFailed(error) | messages.TaskFailed(error):
-            return Notice(str(error), bad=True, tune=Tune.TROUBLE)
+            return Notice(str(error), bad=True, tune=Tune.ERROR)
         case messages.StorageFailed(error):
-            return Notice(f"Not saved: {error}", bad=True, tune=Tune.TROUBLE, unsaved=True)
+            return Notice(f"Not saved: {error}", bad=True, tune=Tune.ERROR, unsaved=True)
         case messages.SyncEnded(results):
             message = " ".join(map(_format_sync_result, results))
             if any(result.outcome is SyncOutcome.FAILED for result in results):
-                return Notice(message, bad=True, tune=Tune.TROUBLE)
+                return Notice(message, bad=True, tune=Tune.ERROR)
             return Notice(message)
         case _:
             return None

@@ -45,8 +45,8 @@ def build_band(
     is_picture_lost: bool = False,
 ) -> Band:
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
-    if (trouble := _find_trouble(state, unsaved, is_picture_lost)) is not None:
-        return trouble
+    if (error := _find_error(state, unsaved, is_picture_lost)) is not None:
+        return error
     band = _guide_aim(state, cue) or _find_activity(state) or _describe_scan(state, cue)
     if not is_paused:
         return band
@@ -151,7 +151,7 @@ def build_end_band(state: WalkState) -> Band:
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
 
 
-def _find_trouble(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band | None:
+def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band | None:
     """Return the band for whatever stops the walk, or None."""
     restart = f"{format_menu_hint('Device')}, then R to restart it."
     if unsaved:
@@ -175,7 +175,7 @@ def _find_trouble(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band
         sentence = f"{state.shown.failure} Press Space to try again."
     else:
         return None
-    return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.TROUBLE, headline.lower())
+    return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.ERROR, headline.lower())
 
 
 def _is_dealt_with(shown: DisplayedCapture) -> bool:
@@ -213,7 +213,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
         case Guide.FOREIGN_TAG:
             return Band(Tone.ASK, "! OTHER TAG", f"{name} is not on this route.")
         case Guide.HOLD if state.fruitlets.used and not state.scan_state.is_due:
-            return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken by itself.", "● HOLD")
+            return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken automatically.", "● HOLD")
         case Guide.HOLD:
             return Band(Tone.BUSY, "● HOLD STILL", "Circle when you hear the tone.", "● HOLD")
         case Guide.CIRCLE:
@@ -223,7 +223,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             return Band(Tone.ASK, "! SHOW TAG", "The loop goes on when its tag is read.", "! TAG")
         case Guide.SAVING:
             sentence = "Saving is behind. Hold still until the last photo is saved."
-            return Band(Tone.ASK, "! SAVING", sentence, "! WAIT", Tune.TROUBLE, "wait")
+            return Band(Tone.ASK, "! SAVING", sentence, "! WAIT", Tune.ERROR, "wait")
         case Guide.PRESS if state.camera is not CameraState.EXPOSING:
             return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
     return None
@@ -309,4 +309,4 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
     flaws = (*(reason.text for reason in shown.result.verdict.reasons[:1]), *state.warnings)
     sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."
-    return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.TROUBLE, "again")
+    return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.ERROR, "again")

@@ -202,7 +202,7 @@ class PagePresenter:
         """Say how much of the screen's work is done or left."""
         raise NotImplementedError
 
-    def _find_trouble(self) -> str:
+    def _find_error(self) -> str:
         """Return a problem that must be shown over a question, or an empty string."""
         return self.screen.notice.text if self.screen.notice.bad else ""
 
@@ -225,8 +225,8 @@ class PagePresenter:
             )
         else:
             content = _show_band(_describe_other_screen(top, state))
-        trouble = self._find_trouble()
-        return replace(content, message=name_buttons(trouble), is_error=bool(trouble))
+        error = self._find_error()
+        return replace(content, message=name_buttons(error), is_error=bool(error))
 
     def _show_check(
         self,
@@ -409,11 +409,11 @@ class WalkPresenter(PagePresenter):
     def _format_progress(self, state: WalkState) -> str:
         return text.format_progress(state)
 
-    def _find_trouble(self) -> str:
+    def _find_error(self) -> str:
         view = self.screen.view
         if view is not None and view.band.tone is Tone.BAD:
             return view.band.sentence
-        return super()._find_trouble()
+        return super()._find_error()
 
     def _offer_frame(self, content: PageContent) -> Renderer | None:
         live = self.screen.view and self.screen.view.live
