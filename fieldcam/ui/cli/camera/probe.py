@@ -77,11 +77,8 @@ def _probe_all(serial: str | None, data: Path | None) -> Findings:
             reports.append(probe_camera(camera, get_cache_folder()))
     survey = survey_bus()
     finder = CameraFinder(data)
+    open_camera = finder.open
+    if serial is not None:
+        open_camera = partial(finder.open_uvc, uvc[0]) if uvc else finder.open_rig
     narrate("Trying the camera. Any flash fires once.")
-    if serial is None:
-        trial = check_camera(data)
-    elif uvc:
-        trial = check_camera(data, partial(finder.open_uvc, uvc[0]))
-    else:
-        trial = check_camera(data, finder.open_rig)
-    return Findings(survey, tuple(reports), uvc, trial)
+    return Findings(survey, tuple(reports), uvc, check_camera(data, open_camera))
