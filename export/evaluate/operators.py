@@ -47,8 +47,8 @@ def check_cluster(cluster: PassedCluster, operator: Operator, measure: Measure) 
     for day, scan in zip(DAYS, cluster.scans, strict=True):
         check = _Check(cluster, day, EditableList.track((*scans, scan), scan.day), measure, effort)
         listed = check.listed
-        is_checked = operator is not Operator.WALKS_ON and bool(listed.used)
-        is_checked &= not listed.is_interrupted  # The app offers no check of such a list.
+        can_check = bool(listed.used) and not listed.is_interrupted
+        is_checked = can_check and operator is not Operator.WALKS_ON
         if operator is Operator.PROMPTED and not listed.needs_check:
             is_checked = False
         effort["extra_views"] += listed.next_step.is_move
