@@ -13,7 +13,7 @@ from enum import StrEnum
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from statistics import quantiles
+from statistics import median, quantiles
 from tempfile import TemporaryDirectory
 from time import monotonic, process_time, thread_time
 
@@ -34,6 +34,8 @@ from benchmarks.checkouts import Checkout, run_by_turns
 from benchmarks.demo_walk import list_times_s, read_log, read_terminal
 from benchmarks.figures import Figure, Outcome, Run, compare_runs
 from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
+from fieldcam.types.aiming import PREVIEW_INTERVAL_S
+from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.ui.demo.block import VISITS
 
 
@@ -60,6 +62,8 @@ RATIOS_TO_090 = {
     Driver.RIG: {PREVIEW: 0.5, GAP: 0.5, WORKER_CPU: 0.8, LIST: 0.7},
 }
 """What streaming must gain over version 0.9.0, which requested each preview."""
+FULL_RATE_MS = 1000 * LOOP_S / (LOOP_S / PREVIEW_INTERVAL_S - (PASS_VIEWS - 1))
+"""The time between previews at the walk's own pace, if each photo takes the place of one frame."""
 UNLIMITED = {APP_CPU: math.inf, EMULATOR_CPU: math.inf}
 """These grow with the number of previews, and only explain the other figures."""
 MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
@@ -256,6 +260,8 @@ def compare_loops(
     for outcome in outcomes:
         named = replace(outcome.figure, name=f"{driver}: {outcome.figure.name}")
         max_ratio = ratios.get(outcome.figure, outcome.max_ratio)
+        if outcome.figure is PREVIEW:  # A fast base must not demand more than the walk orders.
+            max_ratio = max(max_ratio, FULL_RATE_MS / median(outcome.base_values))
         yield replace(outcome, figure=named, max_ratio=max_ratio)
 
 
