@@ -19,7 +19,7 @@ from textual.widgets import Input
 from fieldcam.camera.autocapture.machine import PassEnded
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.season.commands.captures import correct_tag, retake, write_note
-from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.checks import add_hidden, remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to_next_tree, skip_cluster, step
 from fieldcam.season.commands.scan_progress import finish_scan
@@ -104,6 +104,19 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
 
     asked = drive(SMALL, script).walk.asked
     assert by_number(asked) == [do(remove, 2), do(remove, 1), do(remove, 5)]
+
+
+def test_bounced_keys_add_one_hidden_fruitlet(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.ui.tui.screens.check_screen.monotonic", lambda: 100.0)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
+        await driven.press("h", "h", "y", "y")
+        assert [request.arguments[0] for request in driven.walk.asked] == [add_hidden]
+
+    drive(SMALL, script)
 
 
 def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -366,7 +379,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
                 apply(view, driven.walk.asked.pop(0), is_approved=True)
 
     async def script(driven: AppDriver) -> None:
-        steps = ["view", "view", "click", "c y", "c h", "c down x", "c l", "r", "u", "u"] * 2
+        steps = ["view", "view", "click", "c y", "c h y", "c down x", "c l", "r", "u", "u"] * 2
         for each in ("view", *rng.sample(steps, len(steps))):
             await take_step(driven, each)
             await driven.send(state := view.build_state())

@@ -15,7 +15,7 @@ from support.factories.clusters import CAMERA, Pose, Sphere, later, made_view, r
 from support.factories.cues import make_preview
 from support.factories.results import encoded
 from support.viewfinder import LANDSCAPE, LAPTOP, PORTRAIT, open_chromium, pair_client, wait_until
-from support.walks.live import PATIENCE_S, WalkHarness, open_walk_harness
+from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
 from textual._context import active_app
 
@@ -267,11 +267,10 @@ def test_retake_asks_first_and_can_be_undone(walk: WalkHarness) -> None:
             await tap(page, "Retake")
             await tap(page, "Discard")
             await wait_until(lambda: len(walk.now.load_list(TAG).used) == 8)
-            async with asyncio.timeout(PATIENCE_S):
-                # The app ignores an Undo from a page that does not show the retake yet.
-                while len(walk.now.load_list(TAG).used) != 9:
-                    await tap(page, "Undo")
-                    await asyncio.sleep(1)
+            # The app ignores an Undo from a page that does not show the retake yet.
+            await wait_for_band(page, "MOVE")
+            await tap(page, "Undo")
+            await wait_until(lambda: len(walk.now.load_list(TAG).used) == 9)
 
     asyncio.run(use())
 
