@@ -4,6 +4,7 @@ import random
 import re
 from contextlib import suppress
 from dataclasses import replace
+from datetime import timedelta
 from pathlib import Path
 from typing import cast
 
@@ -435,6 +436,17 @@ def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
         assert driven.read("#message") == ""
 
     drive(SMALL, script)
+
+
+def test_earlier_photo_is_not_denied_while_it_is_loading() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        assert "no earlier photo" in driven.text
+        listed = replace(AIM.fruitlets, compared_with=AIM.day - timedelta(days=4))
+        await driven.send(replace(AIM, fruitlets=listed))
+        assert "no earlier" not in driven.text
+
+    drive(LARGE, script)
 
 
 def test_last_photo_is_not_promised_while_it_is_being_measured(tmp_path: Path) -> None:

@@ -226,7 +226,8 @@ class ScanPanel(Horizontal):
             self._side.draw(sketch_photo(view.last, Tone.BUSY))
             set_titles(self._side_panel, f"Last visit, {format_day(view.last.capture.day)}")
         elif view.live is None:
-            self._side.draw(None, "There is no earlier visit.")
+            is_loading = state.fruitlets.compared_with is not None
+            self._side.draw(None, "" if is_loading else "There is no earlier photo.")
             set_titles(self._side_panel, "Last visit")
         else:
             # Drawing each view as it is saved would delay the list.
