@@ -9,12 +9,16 @@ with orders. A live walk and the import of a video both drive it. Its rules are:
 - A pass keeps its tag. Only its end lets the machine follow another.
 """
 
+import math
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
+import numpy as np
+
 from fieldcam.camera.autocapture.orbit import (
+    MOVED_PAN,
     Aim,
     ExtraView,
     Orbit,
@@ -119,6 +123,7 @@ class CaptureMachine:
         self._camera = CameraState.OPENING
         self._is_pressed = False
         """Whether the operator pressed the shutter, and that photo is not ordered yet."""
+        self._pan_since_press = np.zeros(2)
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
         self._pending: PendingView | None = None
@@ -283,7 +288,11 @@ class CaptureMachine:
             self._lose_sight()
 
     def press(self) -> None:
-        """Take one photo of the current cluster as soon as the camera can, unless it is lost."""
+        """Take one photo of the current cluster as soon as the camera can, unless it is lost.
+
+        A press that must wait for an earlier photo is canceled if the aim moves on meanwhile.
+        """
+        self._pan_since_press = np.zeros(2)
         if self._orbit is not None and self._orbit.is_suspended:
             self._end_pass()  # The photo may show any cluster, so it must not be one of its views.
             self._orbit = None
@@ -466,6 +475,9 @@ class CaptureMachine:
         """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""
         self._aim.observe(seen, time_s)
         self._has_tag_poses = seen.calibration is not None
+        self._pan_since_press += self._aim.pan
+        if math.hypot(*self._pan_since_press) > MOVED_PAN:
+            self.cancel_press()
         if self._orbit is not None:
             self._orbit.advance(self._aim)
         if self._pending is not None:

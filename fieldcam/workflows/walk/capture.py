@@ -51,6 +51,7 @@ CaptureEvent = (
     | PassEnded
     | messages.ShutterMessage
     | messages.DateApprovalRequested
+    | messages.Refused
 )
 
 
@@ -181,7 +182,12 @@ class CaptureLoop:
                 machine.on_preview(None)
                 return
             was_at_cluster = machine.is_at_cluster
+            was_busy = machine.is_busy
             cue = machine.on_preview(seen, preview.time_s, preview.flash_ready)
+            if was_busy and not machine.is_busy:
+                self._post(
+                    messages.Refused("The queued photo was canceled, because the camera moved.")
+                )
             if machine.is_at_cluster != was_at_cluster:
                 self._wake()
         if cue is None:

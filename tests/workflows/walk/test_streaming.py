@@ -10,7 +10,7 @@ from unittest.mock import patch
 import numpy as np
 import pytest
 from support.factories.cues import make_preview, tag
-from support.hand import Frames, stall
+from support.hand import Frames, cover, stall
 from support.requests import SHOOT, START_PREVIEW
 from support.walks.live import PATIENCE_S, ScriptedPreviews, WalkHarness, open_walk_harness
 from support.walks.stepped import SteppedWalk
@@ -116,6 +116,22 @@ def test_press_at_the_next_cluster_is_filed_there_despite_a_slow_disk(walk: Step
     walk.send(SHOOT)
     walk.play(walk.hand.hold(2))
     assert [capture.tag_id for capture in walk.harness.captures][:3] == [TAG, TAG, NEXT]
+
+
+@pytest.mark.parametrize("is_covered", [False, True])
+def test_queued_press_takes_no_photo_of_the_next_cluster(
+    walk: SteppedWalk, is_covered: bool
+) -> None:
+    hand = walk.hand
+    walk.saving_s = 2.0
+    walk.play(hand.swing(20, 0.5))
+    walk.send(SHOOT)
+    walk.saving_s = 0.0
+    hand.is_tag_readable = not is_covered
+    walk.play(cover(hand.walk_to(NEXT)) if is_covered else hand.walk_to(NEXT), hand.hold(3))
+    filed = [capture.tag_id for capture in walk.harness.captures]
+    assert filed == [tag_id for tag_id, _ in walk.subjects]
+    assert sum(isinstance(event, messages.Refused) for event in walk.events) == 1
 
 
 def test_full_disk_ends_the_pass_with_its_saved_views(walk: SteppedWalk) -> None:
