@@ -128,6 +128,8 @@ class CaptureMachine:
         """The photo that was ordered and has no outcome yet."""
         self._pending: PendingView | None = None
         """Where that photo was ordered, if the camera was following its cluster."""
+        self._saving_since_s = math.inf
+        """The time of the first preview after that order, or infinity until then."""
         self._failures = 0
         """The number of photos in a row that failed."""
 
@@ -441,6 +443,7 @@ class CaptureMachine:
         # A frame may still have been in the analysis when its camera was lost.
         if seen is None or not self._is_live or self._camera is CameraState.LOST:
             return None
+        self._saving_since_s = min(self._saving_since_s, time_s)
         self._follow_camera(seen, time_s)
         can_fire = flash_ready is not False and self.camera is CameraState.READY
         self._plan_extra_view()
@@ -454,22 +457,20 @@ class CaptureMachine:
             coverage = self._pass.orbit.describe()
         elif self._extra_view is not None:
             coverage = self._extra_view.orbit.describe(self._extra_view.wanted_deg)
+        if self._is_saving_slowly:
+            guide = Guide.SAVING
         return Cue(seen, guide, coverage)
 
     def _guide_pass(self, selector: ViewSelector) -> Guide:
         """Return the guidance during a pass."""
-        if self._is_saving_slowly:
-            return Guide.SAVING
         if selector.orbit.is_suspended and selector.orbit.has_stopped:
             return Guide.SUSPENDED  # A shorter loss would only make the band flicker.
         return Guide.CIRCLE if selector.views else Guide.HOLD
 
     @property
     def _is_saving_slowly(self) -> bool:
-        """Whether an automatic photo has been in flight for `SLOW_SAVE_S`."""
-        if self.in_flight is None or self.in_flight.at_s is None:
-            return False
-        return self._aim.time_s - self.in_flight.at_s > SLOW_SAVE_S
+        """Whether a photo has been in flight for `SLOW_SAVE_S`."""
+        return self.in_flight is not None and self._aim.time_s - self._saving_since_s >= SLOW_SAVE_S
 
     def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
         """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""
@@ -657,6 +658,7 @@ class CaptureMachine:
 
     def _order_photo(self, photo: TakePhoto) -> None:
         self.in_flight = photo
+        self._saving_since_s = math.inf
         self._orders.append(photo)
         if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
             self._pending = PendingView(self._orbit, self._pass)

@@ -109,6 +109,22 @@ def test_slow_disk_holds_the_next_photo_back_and_says_so(walk: SteppedWalk) -> N
     assert (get_cue(walk).guide, list_ends(walk)) == (Guide.CIRCLE, [])
 
 
+def test_slow_disk_is_also_reported_at_the_next_cluster(walk: SteppedWalk) -> None:
+    walk.saving_s = 5.0
+    walk.play(walk.hand.swing(20, 0.5), walk.hand.walk_to(NEXT), walk.hand.hold(2))
+    assert get_cue(walk).guide is Guide.SAVING
+    walk.saving_s = 0.0
+    walk.play(walk.hand.hold(3))
+    assert (get_cue(walk).guide, walk.state.tag_id) == (Guide.CIRCLE, NEXT)
+
+
+def test_slow_disk_is_also_reported_after_a_press(walk: SteppedWalk) -> None:
+    walk.saving_s = 5.0
+    walk.send(SHOOT)
+    walk.play(walk.hand.hold(2))
+    assert get_cue(walk).guide is Guide.SAVING
+
+
 def test_press_at_the_next_cluster_is_filed_there_despite_a_slow_disk(walk: SteppedWalk) -> None:
     walk.saving_s = 3.0
     walk.play(walk.hand.swing(20, 0.5), walk.hand.walk_to(NEXT), walk.hand.hold(1))
