@@ -41,7 +41,7 @@ POLL_EVERY_S = 2.0
 CLOSE_TIMEOUT_S = 5.0
 """How long closing waits for a capture in progress."""
 MAX_LATE_PHOTOS = 5
-"""A photo that comes too late is ordered again. This many in a row count as one failure."""
+"""A photo that comes too late is ordered again. This many in a row are reported."""
 MAX_DAMAGED_PREVIEWS = 8
 """This many in a row, or about a second of them, are reported."""
 PhotoOutcome = Saved | CameraFailed | StorageFailed | None
@@ -281,8 +281,9 @@ class Shutter:
             raw = camera.capture(self._deadline_s, at_s)
         except LatePhotoError as error:
             self._late_photos += 1
-            is_failure = self._late_photos % MAX_LATE_PHOTOS == 0
-            self._report.outcome(CameraFailed(error, lost=False) if is_failure else None)
+            if self._late_photos == MAX_LATE_PHOTOS:
+                self._report.camera(CameraFailed(error, lost=False))
+            self._report.outcome(None)
         except (IncompleteFrameError, FlashError) as error:
             self._report.outcome(CameraFailed(error, lost=False))
         except Exception as error:  # After any other error, the camera must be reopened.

@@ -71,10 +71,12 @@ def test_late_frame_takes_no_photo_of_the_next_cluster(walk: SteppedWalk) -> Non
     assert not any(isinstance(event, messages.CameraFailed) for event in walk.events)
 
 
-def test_photos_that_are_always_late_are_reported(walk: SteppedWalk) -> None:
+def test_late_photos_are_reported_and_do_not_end_the_pass(walk: SteppedWalk) -> None:
     walk.play(delay(walk.hand.swing(80, 2), walk.hand.hold(1)))
     failures = [event for event in walk.events if isinstance(event, messages.CameraFailed)]
-    assert [failure.lost for failure in failures] == [False] * MAX_FAILURES
+    assert [failure.lost for failure in failures] == [False]
+    walk.play(walk.hand.hold(0.5), walk.hand.swing(-80, 2), walk.hand.stay())
+    assert [ended.is_complete for ended in list_ends(walk)] == [True]
 
 
 def test_pass_survives_a_stall_of_two_seconds(walk: SteppedWalk) -> None:
