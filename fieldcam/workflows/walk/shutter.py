@@ -121,6 +121,7 @@ class Shutter:
         self._tasks: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._unsaved: SimpleQueue[_Photo | None] = SimpleQueue()
         """It holds at most one photo, because the next is fired only after its outcome."""
+        self._last_request: Future[PhotoRequest | None] | None = None
         self._camera_thread = threading.Thread(
             target=self._run, args=[self._serve], name="camera", daemon=True
         )
@@ -145,6 +146,7 @@ class Shutter:
 
         `at_s` is as in `StereoCamera.capture`.
         """
+        self._last_request = request
         self._tasks.put(partial(self._take, request, at_s))
 
     @property
@@ -158,6 +160,9 @@ class Shutter:
         self._camera_thread.join(CLOSE_TIMEOUT_S)
         self._unsaved.put(None)
         self._saving_thread.join(CLOSE_TIMEOUT_S)
+        # That limit is for a walk that has crashed. A slow disk gets all the time that it needs.
+        if self._last_request is not None and self._last_request.done():
+            self._saving_thread.join()
 
     def _run(self, loop: Callable[[], None]) -> None:
         """Run a thread's loop, reporting an unexpected error as a crash of the walk."""

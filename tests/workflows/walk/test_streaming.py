@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
+from typing import Any
 from unittest.mock import patch
 
 import numpy as np
@@ -25,7 +26,7 @@ from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.text.walk import build_band
-from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk import messages, shutter
 from fieldcam.workflows.walk.previews import PreviewFeed
 
 TAG, NEXT = 11, 12
@@ -214,6 +215,28 @@ def test_quitting_saves_a_press_that_waits_behind_an_automatic_photo(harness: Wa
         closing.join(0.2)
     closing.join()
     assert [capture.taken.is_followed for capture in harness.captures] == [True, False]
+
+
+def test_quitting_waits_for_a_photo_that_is_being_written(harness: WalkHarness) -> None:
+    save = Store.save
+    is_blocked, may_go_on = threading.Event(), threading.Event()
+
+    def block(*arguments: Any, **options: Any) -> object:
+        is_blocked.set()
+        may_go_on.wait()
+        return save(*arguments, **options)
+
+    harness.start()
+    closing = threading.Thread(target=harness.live.close)
+    with patch.object(Store, "save", block), patch.object(shutter, "CLOSE_TIMEOUT_S", 0):
+        harness.send(SHOOT)
+        assert is_blocked.wait(PATIENCE_S)
+        closing.start()
+        closing.join(1)
+        has_waited = closing.is_alive()
+        may_go_on.set()
+        closing.join()
+    assert has_waited and len(harness.captures) == 1
 
 
 def test_slow_analysis_gets_only_the_newest_frame() -> None:
