@@ -17,6 +17,8 @@ SUSPENDED_S = 5.0
 """How long a pass waits while it is unknown whether the camera points at its cluster."""
 SUSPENDED_PREVIEWS = round(SUSPENDED_S / PREVIEW_INTERVAL_S)
 """The same wait, for code that has no frame times."""
+GAP_S = 0.75
+"""A hand can reach another cluster in this time, so only a certain match bridges a longer gap."""
 AIM_MM = 80.0
 """A tag within this distance of the image's center line is being aimed at."""
 OVAL_DEG = (55.0, 30.0)
@@ -190,6 +192,10 @@ class PreviewResult:
         marks_mm = tag.range_mm, working.interpolate_mm(0), working.interpolate_mm(1)
         position, near, far = np.interp(marks_mm, ends_mm, (0, 1)).tolist()
         return RangeGauge(position, near, far, f"{tag.range_mm / 10:.0f} cm")
+
+    def is_motion_lost(self, elapsed_s: float) -> bool:
+        """Return whether nothing links this preview to the last, which was `elapsed_s` earlier."""
+        return self.motion is None or (elapsed_s > GAP_S and not self.motion.is_certain)
 
     def find_tag(self, tag_id: int) -> TagPose | None:
         """Return the most central tag with this ID and a pose, or None if there is none."""

@@ -80,6 +80,7 @@ class PreviewSequence:
     def __init__(self, finds_motion: bool = True) -> None:
         self._finds_motion = finds_motion
         self._before: FlowImage | None = None
+        self._before_s = 0.0
         self._keyframe: FlowImage | None = None
         """The last image before the motion was lost, until it is matched or a tag is aimed at."""
         self._keyframe_age = 0
@@ -88,7 +89,12 @@ class PreviewSequence:
         self._hints: deque[TagHint | None] = deque(maxlen=HINT_PREVIEWS)
 
     def analyze(
-        self, gray: ImageU8, step: int, camera: Calibration | None, tag_size_mm: float
+        self,
+        gray: ImageU8,
+        step: int,
+        camera: Calibration | None,
+        tag_size_mm: float,
+        time_s: float = 0.0,
     ) -> PreviewResult:
         """Find the tags in the next preview, and its motion since the last.
 
@@ -99,6 +105,7 @@ class PreviewSequence:
             step: The factor by which previews are smaller than the camera's images.
             camera: The calibration of the full image. Without it, the tags have no pose.
             tag_size_mm: The side of a tag's black square.
+            time_s: The time of its exposure, if the previews may have gaps.
         """
         hint = next(filter(None, reversed(self._hints)), None)
         # A phone's import is in no hurry, and compares all tags of every frame.
@@ -111,18 +118,21 @@ class PreviewSequence:
         image = FlowImage(gray)
         if self._before is not None and self._before.gray.shape == gray.shape:
             seen = replace(seen, motion=estimate_motion(self._before, image, camera, tags))
-            seen = replace(seen, relocalization=self._relocalize(image, seen))
+            seen = replace(seen, relocalization=self._relocalize(image, seen, time_s))
         else:
             self._keyframe = None
         if self._finds_motion:
             self._before = image
+            self._before_s = time_s
         self._hints.append(None if seen.aimed is None else _hint_at(seen.aimed))
         return seen
 
-    def _relocalize(self, image: FlowImage, seen: PreviewResult) -> Relocalization | None:
+    def _relocalize(
+        self, image: FlowImage, seen: PreviewResult, time_s: float
+    ) -> Relocalization | None:
         """Keep the image before a loss of the motion, and return a later image's match with it."""
         self._keyframe_age += 1
-        if self._keyframe is None and seen.motion is None:
+        if self._keyframe is None and seen.is_motion_lost(time_s - self._before_s):
             self._keyframe = self._before
             self._keyframe_age = 1
         if seen.aimed is not None or self._keyframe_age > SUSPENDED_PREVIEWS:

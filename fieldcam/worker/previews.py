@@ -99,7 +99,7 @@ def _analyze(
     camera = None if calibration is None else load_cached_camera(calibration, preview.full_px)
     gray = as_gray(preview.left)
     rectified = None if camera is None else camera.calibration
-    seen = sequence.analyze(gray, preview.downsample, rectified, tag_size_mm)
+    seen = sequence.analyze(gray, preview.downsample, rectified, tag_size_mm, preview.time_s)
     if not keeps_frames:
         return seen
     frame = LiveFrame(

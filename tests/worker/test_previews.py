@@ -157,3 +157,14 @@ def test_image_from_before_a_covered_lens_is_recognized(is_same_place: bool) -> 
     if match is not None:
         assert match.previews_ago == 3
         assert match.motion.pan == pytest.approx((9 / 360, 0), abs=0.001)
+
+
+def test_image_from_before_a_gap_is_recognized_after_an_uncertain_match() -> None:
+    mostly_covered = make_scene()
+    mostly_covered[:, 60:] = 40
+    sequence = PreviewSequence()
+    sequence.analyze(make_scene(), 1, None, 28.0, time_s=0.0)
+    motion = sequence.analyze(mostly_covered, 1, None, 28.0, time_s=1.0).motion
+    assert motion is not None and not motion.is_certain
+    match = sequence.analyze(make_scene(), 1, None, 28.0, time_s=1.125).relocalization
+    assert match is not None and match.previews_ago == 2

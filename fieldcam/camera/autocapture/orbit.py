@@ -78,8 +78,6 @@ MAX_PAUSE_S = 1.8
 """A longer stop ends a complete pass. An incomplete one waits for the movement to go on."""
 AWAY_S, UNREAD_S, MAX_LOOP_S = 0.5, 16.0, 25.0
 """How long the camera may point elsewhere, the tag may be unreadable, and a loop may take."""
-GAP_S = 0.75
-"""A hand can reach another cluster in this time, so only a certain match bridges a longer gap."""
 
 
 @dataclass(slots=True)
@@ -119,7 +117,7 @@ class Aim:
     def observe(self, seen: PreviewResult, time_s: float) -> None:
         """Update the pan, sharpness, motion, tag and steadiness from a preview at `time_s`."""
         elapsed_s = time_s - self.time_s
-        if elapsed_s > GAP_S and seen.motion is not None and not seen.motion.is_certain:
+        if seen.is_motion_lost(elapsed_s):
             seen = replace(seen, motion=None)
         self.pan = _measure_pan(self.seen, seen)
         self.is_sharp = bool(np.hypot(*self.pan) < BLURRING_PAN_PER_S * elapsed_s)
