@@ -2,10 +2,10 @@
 
 import threading
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
-from typing import Any
 from unittest.mock import patch
 
 import numpy as np
@@ -61,6 +61,24 @@ def delay(move: Frames, meanwhile: Frames) -> Frames:
     frames = list(move)
     list(meanwhile)
     yield from frames
+
+
+@contextmanager
+def block(owner: type, method: str) -> Iterator[threading.Event]:
+    """Hold up every call of a method, and yield an event that the first call sets."""
+    original = getattr(owner, method)
+    is_blocked, may_go_on = threading.Event(), threading.Event()
+
+    def wait_and_call(*arguments: object, **options: object) -> object:
+        is_blocked.set()
+        may_go_on.wait()
+        return original(*arguments, **options)
+
+    with patch.object(owner, method, wait_and_call):
+        try:
+            yield is_blocked
+        finally:
+            may_go_on.set()
 
 
 def test_late_frame_takes_no_photo_of_the_next_cluster(walk: SteppedWalk) -> None:
@@ -181,26 +199,15 @@ def test_unplugging_keeps_the_photo_that_is_being_saved_in_its_pass(walk: Steppe
 def test_frames_keep_coming_while_the_disk_or_the_tracker_is_busy(
     harness: WalkHarness, owner: type, method: str
 ) -> None:
-    original = getattr(owner, method)
-    is_blocked, may_go_on = threading.Event(), threading.Event()
-
-    def block(*arguments: object, **options: object) -> object:
-        is_blocked.set()
-        may_go_on.wait()
-        return original(*arguments, **options)
-
     harness.start()
     harness.send(START_PREVIEW)
     harness.listener.next(messages.Previewed)
-    with patch.object(owner, method, block):
+    with block(owner, method) as is_blocked:
         harness.send(SHOOT)
         assert is_blocked.wait(PATIENCE_S)
         harness.listener.drain()
-        try:
-            for _ in range(5):
-                harness.listener.next(messages.Previewed)
-        finally:
-            may_go_on.set()
+        for _ in range(5):
+            harness.listener.next(messages.Previewed)
 
 
 def test_quitting_saves_a_press_that_waits_behind_an_automatic_photo(harness: WalkHarness) -> None:
@@ -218,25 +225,16 @@ def test_quitting_saves_a_press_that_waits_behind_an_automatic_photo(harness: Wa
 
 
 def test_quitting_waits_for_a_photo_that_is_being_written(harness: WalkHarness) -> None:
-    save = Store.save
-    is_blocked, may_go_on = threading.Event(), threading.Event()
-
-    def block(*arguments: Any, **options: Any) -> object:
-        is_blocked.set()
-        may_go_on.wait()
-        return save(*arguments, **options)
-
     harness.start()
     closing = threading.Thread(target=harness.live.close)
-    with patch.object(Store, "save", block), patch.object(shutter, "CLOSE_TIMEOUT_S", 0):
+    with block(Store, "save") as is_blocked, patch.object(shutter, "CLOSE_TIMEOUT_S", 0):
         harness.send(SHOOT)
         assert is_blocked.wait(PATIENCE_S)
         closing.start()
         closing.join(1)
-        has_waited = closing.is_alive()
-        may_go_on.set()
-        closing.join()
-    assert has_waited and len(harness.captures) == 1
+        assert closing.is_alive()
+    closing.join()
+    assert len(harness.captures) == 1
 
 
 def test_slow_analysis_gets_only_the_newest_frame() -> None:
