@@ -88,8 +88,12 @@ class RingFollower:
         if self._body is None:
             return ()
         for later in self._frames:
-            if later.time_s > self._body.frame.time_s:
-                self._body.advance(later)
+            if later.time_s <= self._body.frame.time_s:
+                continue
+            if later.motion is None and not _has_same_tag(self._body.frame, later):
+                self._body = None  # The templates would find something in any scene.
+                return ()
+            self._body.advance(later)
         return self._body.list_rings()
 
     def _start(self, source: RingSource, camera: CalibratedCamera) -> "_Body | None":
@@ -107,6 +111,10 @@ class RingFollower:
                     moved_mm = _move_with_image(centers_mm, after.motion, camera)
                 centers_mm += (moved_mm - centers_mm) * offset_s / (after.time_s - before.time_s)
         return _Body(source.fruitlets, centers_mm, nearest, camera)
+
+
+def _has_same_tag(before: LiveFrame, after: LiveFrame) -> bool:
+    return before.tag is not None and after.tag is not None and before.tag.id == after.tag.id
 
 
 def _move_with_tag(centers_mm: Floats, before: LiveFrame, after: LiveFrame) -> Floats | None:

@@ -111,6 +111,17 @@ def test_rings_follow_the_tag_through_a_fast_pan_also_from_between_two_frames(
     assert centers_px == pytest.approx(locate_px(0) + np.array([80, 0]), abs=WIDTH_PX / 4)
 
 
+@pytest.mark.parametrize("has_tag", [False, True])
+def test_only_the_tag_carries_rings_over_a_loss_of_the_motion(has_tag: bool) -> None:
+    follower = RingFollower()
+    camera = CalibratedCamera(CAMERA)
+    first = draw_panned_frame(0.0, 0)
+    assert follower.follow(first, SOURCE, camera)
+    lost = first._replace(time_s=0.1, motion=None, tag=first.tag if has_tag else None)
+    for frame in lost, first._replace(time_s=0.2):
+        assert bool(follower.follow(frame, SOURCE, camera)) is has_tag
+
+
 def test_fruitlet_that_few_views_show_needs_the_last_one_for_a_ring() -> None:
     rows = tuple(
         ListedFruitlet(
