@@ -318,7 +318,7 @@ class Orbit:
         """The part of the pan that was measured since the orbit was suspended."""
         self._aimed_s = aim.time_s
         """When the camera last pointed near the cluster, with its tag last read near the center."""
-        self._pan = np.zeros(2)
+        self._pan: Floats = np.zeros(2)
         """The pan since the last photo."""
         self._lost_previews = 0
         """The number of previews since the last one in which the cluster's place was known."""
