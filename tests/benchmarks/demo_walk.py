@@ -6,7 +6,6 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from select import select
 from tempfile import TemporaryDirectory
@@ -16,7 +15,7 @@ from typing import Any
 import psutil
 from support.terminals import Terminal
 
-from benchmarks.checkouts import ROOT, TERMINAL_SIZE, Checkout
+from benchmarks.checkouts import CURRENT, ROOT, Checkout
 from benchmarks.figures import Figure, Run
 from benchmarks.workloads import log_events, use_sixel
 from fieldcam._util.subprocesses import FunctionProcess
@@ -120,7 +119,8 @@ def measure_memory() -> Run:
     with TemporaryDirectory() as name:
         folder = Path(name)
         (folder / "log").touch()
-        with Terminal(partial(run_long_walk, folder), TERMINAL_SIZE) as terminal:
+        # A fork would start out with the memory that the earlier parts of the benchmark have used.
+        with CURRENT.start_in_terminal("-m", __name__, folder) as terminal:
             app = psutil.Process(terminal.pid)
             while views < 1000:
                 read_terminal(terminal)
@@ -146,3 +146,7 @@ def measure_resident_mb(app: psutil.Process) -> float:
             if child.cmdline() != app.cmdline():
                 total_bytes += child.memory_info().rss
     return float(total_bytes) / 1e6
+
+
+if __name__ == "__main__":
+    run_long_walk(Path(sys.argv[1]))
