@@ -40,6 +40,8 @@ class WorkerConfig:
     """A folder of networks that takes precedence over all others."""
     threads: int | None = None
     """The number of threads for the analysis, or None to use all cores."""
+    is_low_priority: bool = True
+    """Whether the analysis yields to the keys and the live view, and so to every other program."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,6 +21,8 @@ from tempfile import TemporaryDirectory
 from threading import Lock, Timer, get_ident
 from typing import TYPE_CHECKING, ParamSpec, Self, TypeVar
 
+from fieldcam._util import system
+from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.subprocesses import FunctionProcess, ProtocolError, SubprocessExitedError
 from fieldcam._version import __version__
@@ -302,6 +304,7 @@ class _SubprocessExecutor(Executor):
                 raise CancelledError
             process = FunctionProcess(self._log, environment)
             self._processes[get_ident()] = process
+        process.call(system.lower_priority, BACKGROUND_NICENESS, timeout_s=PAIR_TIMEOUT_S)
         process.call(limit_worker, timeout_s=PAIR_TIMEOUT_S)
         return process
 

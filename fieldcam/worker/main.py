@@ -32,16 +32,17 @@ def serve(open_backend: Callable[[WorkerConfig], Backend], parent_pid: int) -> N
 
 
 def limit_worker() -> None:
-    """Lower this process's priority, limit its memory, and log a traceback if it crashes."""
+    """Limit this process's memory, and log a traceback if it crashes."""
     if not read_requested_providers():  # A GPU's driver maps far more memory than it uses.
         system.limit_resources(_MEMORY_BYTES)
-    system.lower_priority(BACKGROUND_NICENESS)
     system.reuse_large_buffers()
     faulthandler.enable()
 
 
 def _open_vision_backend(setup: WorkerConfig) -> Backend:
     """Create the vision backend, importing its heavy libraries only now."""
+    if setup.is_low_priority:  # Threads inherit this, so it comes before the networks start theirs.
+        system.lower_priority(BACKGROUND_NICENESS)
     from fieldcam.worker.analyzer import VisionBackend
 
     return VisionBackend(setup)

@@ -1,11 +1,13 @@
 """The worker process analyzes saved captures exactly as the calling process would."""
 
 import json
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+import psutil
 import pytest
 from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
@@ -13,6 +15,7 @@ from support.recorded_pairs import save
 from support.walks.stored import raw_pair, small_store
 from support.walks.stored import save as save_on_visit
 
+from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam.errors import CalibrationError, StorageError
 from fieldcam.types import Expectation, Settings, StereoPair
 from fieldcam.types.images import REPLAY_SERIALS
@@ -22,6 +25,7 @@ from fieldcam.vision import self_test
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer, VisionBackend
+from fieldcam.worker.submission import start_analysis
 from fieldcam.worker.supervisor import Supervisor
 
 
@@ -111,3 +115,18 @@ def test_serial_numbers_are_compared_with_the_calibration(
         saved = save_on_visit(store, raw)
     VisionBackend(WorkerConfig(file)).analyze(saved, Expectation(17))
     assert pipeline.asked[0].pair.other_camera is differs
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_low_priority", [False, True])
+def test_worker_yields_only_if_configured(tmp_path: Path, is_low_priority: bool) -> None:
+    own = psutil.Process()
+    before = set(own.children())
+    saved = save(tmp_path, self_test.load_sample_pair())
+    config = WorkerConfig(self_test.SAMPLE_CAMERA, is_low_priority=is_low_priority)
+    with closing(start_analysis(config, tmp_path, lambda status: None)) as analysis:
+        analysis.submit(saved, Expectation()).result()
+        (worker,) = set(own.children()) - before
+        assert worker.nice() == (
+            max(own.nice(), BACKGROUND_NICENESS) if is_low_priority else own.nice()
+        )

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import closing
+from dataclasses import replace
 from queue import SimpleQueue
 
 from fieldcam.errors import AnalysisError
@@ -40,6 +41,7 @@ def walk_to_end(
         inbox.put(message)
 
     config = configure(lambda: inbox.put(None))
+    config = replace(config, config=replace(config.config, is_low_priority=False))
     state: WalkState | None = None
     with closing(config.start_walk(store, visit, forward)) as walk:
         walk.set_preview(True)
