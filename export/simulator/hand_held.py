@@ -77,7 +77,10 @@ STREAMS = {
         size_px=(1920, 1080),
     ),
 }
-"""The rig's delay and its preview's exposure are estimates. A ZED's 1080p is a crop of its 2K."""
+"""The rates and gaps are from a slow run of the benchmark.
+
+The rig's delay and its preview's exposure are estimates. A ZED's 1080p is a crop of its 2K.
+"""
 
 
 class HandHeldCamera:
