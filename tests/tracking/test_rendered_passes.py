@@ -94,7 +94,7 @@ def test_enough_rates_are_right_and_few_are_wrong(
     figures = compute_figures(list(map(score_cluster, loops)))
     assert figures["right_rate_pct"][0] >= right_pct
     assert figures["wrong_rate_pct"][0] <= wrong_pct
-    assert figures["ambiguous_pct"][0] <= 7
+    assert figures["unlike_last_visit_pct"][0] <= 7
     assert sum(map(takes_stray, loops, loops[1:])) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
 
