@@ -16,13 +16,14 @@ from itertools import pairwise
 import numpy as np
 
 from fieldcam.camera.rig.settings import StereoLayout
+from fieldcam.camera.usb3vision.bootstrap import STEADY_DRIFT
 from fieldcam.errors import PairMismatchError, UnsupportedCameraError
 from fieldcam.types import ImageU8, PixelFormat, RawPair
 
 TOLERANCE_NS = 10_000_000
 """Well above the clock latching error on a busy bus, and well below the time between exposures."""
-MAX_RELATIVE_DRIFT = 2e-4
-"""The most by which two cameras' clocks differ in rate, if each crystal is within 100 ppm."""
+MAX_RELATIVE_DRIFT = 2 * STEADY_DRIFT
+"""The most by which two cameras' clocks differ in rate, if they drift in opposite directions."""
 LAYOUT_DESCRIPTIONS = {
     StereoLayout.TWO_DEVICES: "a single image",
     StereoLayout.SIDE_BY_SIDE: "a side-by-side pair",
