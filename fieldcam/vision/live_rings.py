@@ -119,8 +119,9 @@ def _has_same_tag(before: LiveFrame, after: LiveFrame) -> bool:
 
 def _move_with_tag(centers_mm: Floats, before: LiveFrame, after: LiveFrame) -> Floats | None:
     """Move (N, 3) points as the tag has between two frames, or return None if that is unsure."""
-    if before.tag is None or after.tag is None or before.tag.id != after.tag.id:
+    if not _has_same_tag(before, after):
         return None
+    assert before.tag is not None and after.tag is not None
     rotation = np.array(after.tag.rotation) @ np.array(before.tag.rotation).T
     turn_deg = np.degrees(cv2.Rodrigues(rotation)[0].ravel())
     if after.motion and math.dist(turn_deg, after.motion.turn_deg) > MAX_TAG_MISFIT_DEG:
