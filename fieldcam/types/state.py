@@ -41,7 +41,7 @@ class WorkerConfig:
     threads: int | None = None
     """The number of threads for the analysis, or None to use all cores."""
     is_low_priority: bool = True
-    """Whether the analysis yields to the keys and the live view, and so to every other program."""
+    """Whether the worker runs at a low CPU priority, which keeps the screen responsive."""
 
 
 @dataclass(frozen=True, slots=True)

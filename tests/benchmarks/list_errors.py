@@ -46,7 +46,7 @@ HEAVY_CROP_RATIO = 1.2
 """A crop load of this many times the target needs a spray."""
 HEAVY_DROP = 0.7
 """The fraction of the doomed fruitlets that has fallen by the later visit in a heavy drop."""
-DOUBTED_FRACTIONS = 0.05, 0.15
+AMBIGUOUS_FRACTIONS = 0.05, 0.15
 FAR_OVER_RATIO = 1.6
 
 
@@ -227,7 +227,7 @@ def main() -> None:
             "\n| Ambiguous | Waits | Wrong | Wrong if left out | Advice at 60% over the target |\n"
             "| --- | ---: | ---: | ---: | ---: |\n"
         )
-        for fraction in DOUBTED_FRACTIONS:
+        for fraction in AMBIGUOUS_FRACTIONS:
             shares = np.mean(list(pool.map(partial(run_ambiguous_trial, fraction), seeds)), axis=0)
             cells = " | ".join(f"{share:.1%}" for share in shares)
             sys.stdout.write(f"| {fraction:.0%} | {cells} |\n")

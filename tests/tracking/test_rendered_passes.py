@@ -127,7 +127,7 @@ def test_number_of_a_ruled_out_fruit_does_not_join_it_to_its_successor() -> None
     )
 
 
-def test_confirming_a_ambiguous_list_gives_no_rates_or_falls_from_another_cluster(
+def test_confirming_an_ambiguous_list_gives_no_rates_or_falls_from_another_cluster(
     clusters: list[PassedCluster],
 ) -> None:
     """In version 0.8.0, it gave rates between unrelated fruit in about half of such cases."""

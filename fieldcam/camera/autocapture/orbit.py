@@ -345,7 +345,7 @@ class Orbit:
         self._moved_s = self.time_s
 
     def record_view(self, direction_deg: Direction, pan: Floats) -> None:
-        """Add a saved view, from whose aim the camera has since moved by the (2,) `pan`."""
+        """Add a saved view. `pan` is the (2,) shift since it was ordered, in image widths."""
         self.views_deg.append(direction_deg)
         self._pan = pan
 

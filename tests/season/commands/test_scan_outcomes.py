@@ -89,7 +89,7 @@ def test_unknown_scan_stays_to_do_until_a_good_loop(
 
 
 @pytest.mark.integration
-def test_one_photo_needs_no_key_and_replaces_a_ambiguous_loop(walk: OrchardWalk) -> None:
+def test_one_photo_needs_no_key_and_replaces_an_ambiguous_loop(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     walk.send(ask("set_preview", True, False))
     walk.scene = Scene(TAG_ID, walk.state.day, CLUSTER[:3])
@@ -236,7 +236,7 @@ def shoot(walk: OrchardWalk, fruit: tuple[Fruit, ...]) -> None:
     walk.deliver_results()
 
 
-def test_photo_without_a_preview_supersedes_a_ambiguous_one_until_it_is_undone(
+def test_photo_without_a_preview_supersedes_an_ambiguous_one_until_it_is_undone(
     walk: OrchardWalk,
 ) -> None:
     shoot(walk, OTHER_CLUSTER)
