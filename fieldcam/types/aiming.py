@@ -79,6 +79,11 @@ class ImageMotion:
     """Whether so much of the two images matches that they cannot show different places."""
 
 
+def is_motion_lost(motion: ImageMotion | None, elapsed_s: float) -> bool:
+    """Return whether nothing links a preview to the last, which was `elapsed_s` earlier."""
+    return motion is None or (elapsed_s > GAP_S and not motion.is_certain)
+
+
 @dataclass(frozen=True, slots=True)
 class Relocalization:
     """A certain match of a preview with the last one before the image motion was lost."""
@@ -192,10 +197,6 @@ class PreviewResult:
         marks_mm = tag.range_mm, working.interpolate_mm(0), working.interpolate_mm(1)
         position, near, far = np.interp(marks_mm, ends_mm, (0, 1)).tolist()
         return RangeGauge(position, near, far, f"{tag.range_mm / 10:.0f} cm")
-
-    def is_motion_lost(self, elapsed_s: float) -> bool:
-        """Return whether nothing links this preview to the last, which was `elapsed_s` earlier."""
-        return self.motion is None or (elapsed_s > GAP_S and not self.motion.is_certain)
 
     def find_tag(self, tag_id: int) -> TagPose | None:
         """Return the most central tag with this ID and a pose, or None if there is none."""

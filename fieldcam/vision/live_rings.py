@@ -20,7 +20,7 @@ import cv2
 import numpy as np
 
 from fieldcam.types import Floats, ImageU8, TagPose
-from fieldcam.types.aiming import ImageMotion, LiveRing, RingFruitlet, RingSource
+from fieldcam.types.aiming import ImageMotion, LiveRing, RingFruitlet, RingSource, is_motion_lost
 from fieldcam.types.images import as_rgb
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.vision.calibration.rectification import CalibratedCamera
@@ -88,9 +88,11 @@ class RingFollower:
         if self._body is None:
             return ()
         for later in self._frames:
-            if later.time_s <= self._body.frame.time_s:
+            elapsed_s = later.time_s - self._body.frame.time_s
+            if elapsed_s <= 0:
                 continue
-            if later.motion is None and not _has_same_tag(self._body.frame, later):
+            is_lost = is_motion_lost(later.motion, elapsed_s)
+            if is_lost and not _has_same_tag(self._body.frame, later):
                 self._body = None  # The templates would find something in any scene.
                 return ()
             self._body.advance(later)

@@ -16,7 +16,13 @@ import cv2
 import numpy as np
 
 from fieldcam.types import BoolMask, Calibration, Floats, ImageU8, Region, TagPose
-from fieldcam.types.aiming import SUSPENDED_PREVIEWS, ImageMotion, PreviewResult, Relocalization
+from fieldcam.types.aiming import (
+    SUSPENDED_PREVIEWS,
+    ImageMotion,
+    PreviewResult,
+    Relocalization,
+    is_motion_lost,
+)
 from fieldcam.vision.tags import SHADOW_CURVES, TagHint, detect_tags
 
 HINT_PREVIEWS, HINT_SIDES = 16, 1.5
@@ -132,7 +138,7 @@ class PreviewSequence:
     ) -> Relocalization | None:
         """Keep the image before a loss of the motion, and return a later image's match with it."""
         self._keyframe_age += 1
-        if self._keyframe is None and seen.is_motion_lost(time_s - self._before_s):
+        if self._keyframe is None and is_motion_lost(seen.motion, time_s - self._before_s):
             self._keyframe = self._before
             self._keyframe_age = 1
         if seen.aimed is not None or self._keyframe_age > SUSPENDED_PREVIEWS:

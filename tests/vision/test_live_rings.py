@@ -112,13 +112,16 @@ def test_rings_follow_the_tag_through_a_fast_pan_also_from_between_two_frames(
 
 
 @pytest.mark.parametrize("has_tag", [False, True])
-def test_only_the_tag_carries_rings_over_a_loss_of_the_motion(has_tag: bool) -> None:
+@pytest.mark.parametrize(("time_s", "motion"), [(0.1, None), (2.0, ImageMotion(is_certain=False))])
+def test_only_the_tag_carries_rings_over_a_loss_of_the_motion(
+    has_tag: bool, time_s: float, motion: ImageMotion | None
+) -> None:
     follower = RingFollower()
     camera = CalibratedCamera(CAMERA)
     first = draw_panned_frame(0.0, 0)
     assert follower.follow(first, SOURCE, camera)
-    lost = first._replace(time_s=0.1, motion=None, tag=first.tag if has_tag else None)
-    for frame in lost, first._replace(time_s=0.2):
+    lost = first._replace(time_s=time_s, motion=motion, tag=first.tag if has_tag else None)
+    for frame in lost, first._replace(time_s=time_s + 0.1):
         assert bool(follower.follow(frame, SOURCE, camera)) is has_tag
 
 

@@ -20,6 +20,7 @@ from fieldcam.types.aiming import (
     ImageMotion,
     PreviewResult,
     compute_bearing,
+    is_motion_lost,
 )
 from fieldcam.types.fruitlet_lists import MOVES, PASS_VIEWS, NextStep
 
@@ -117,7 +118,7 @@ class Aim:
     def observe(self, seen: PreviewResult, time_s: float) -> None:
         """Update the pan, sharpness, motion, tag and steadiness from a preview at `time_s`."""
         elapsed_s = time_s - self.time_s
-        if seen.is_motion_lost(elapsed_s):
+        if is_motion_lost(seen.motion, elapsed_s):
             seen = replace(seen, motion=None)
         self.pan = _measure_pan(self.seen, seen)
         self.is_sharp = bool(np.hypot(*self.pan) < BLURRING_PAN_PER_S * elapsed_s)
