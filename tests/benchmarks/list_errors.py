@@ -134,7 +134,7 @@ def run_ambiguous_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, b
     sized = measured_block(
         planned, Measuring(SizeSource.CAMERA, DAYS, True, True, ListErrors()), seed
     )
-    block = doubt_last_scans(add_list_errors(sized, DAYLIGHT, seed), ambiguous)
+    block = make_last_scans_ambiguous(add_list_errors(sized, DAYLIGHT, seed), ambiguous)
 
     report = compute_growth_report(block, plan=plan)
     question = report.recommendation.question
@@ -145,7 +145,7 @@ def run_ambiguous_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, b
     return is_waiting, is_wrong(report, truth), is_wrong(left_out, truth), has_advice
 
 
-def doubt_last_scans(block: BlockRecord, tags: Collection[int]) -> BlockRecord:
+def make_last_scans_ambiguous(block: BlockRecord, tags: Collection[int]) -> BlockRecord:
     """Return a block in which some clusters have an ambiguous scan on the last visit."""
     first, last = block.visits
     fruitlets = []

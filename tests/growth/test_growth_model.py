@@ -326,9 +326,9 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     assert get_reference(found).measured_mm_per_day == pytest.approx(1.0)
     assert get_reference(found).measured_mm_per_day < get_reference(sure).measured_mm_per_day
     assert get_reference(found).corrected_mm_per_day < get_reference(sure).corrected_mm_per_day
-    doubts = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
-    assert doubts["fast"] == (GrowthFlag.MATCH,)
-    assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
+    flags = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
+    assert flags["fast"] == (GrowthFlag.MATCH,)
+    assert set(flags.values()) == {(), (GrowthFlag.MATCH,)}
     (match,) = find_uncertain_matches(found)
     assert (match.tag_id, match.fruitlet, match.certainty, match.day) == (2, "fast", 0.53, on(4))
 

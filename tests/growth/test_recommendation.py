@@ -380,7 +380,7 @@ def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
 
 
 @pytest.mark.parametrize(("day", "rescans"), [(6, 8), (7, 8), (7, 1), (12, 8)])
-def test_doubted_rescans_do_not_release_the_advice(day: int, rescans: int) -> None:
+def test_ambiguous_rescans_do_not_release_the_advice(day: int, rescans: int) -> None:
     """Eight of 40 clusters may be bare. If they are, the block is on target."""
     stripped = range(32, 40)
     fruitlets = make_clusters(32) + [made_fruitlet(tag, "king", {0: 8.0}) for tag in stripped]

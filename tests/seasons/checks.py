@@ -116,17 +116,17 @@ def check_stop(orchard: Orchard, stop: Stop, day: date) -> None:
     elif (tag_id, day) in orchard.denied:
         assert orchard.is_hard(tag_id), f"3: {problem}"
     elif expected is not Expected.TO_DO and stop.state.is_due:
-        _record_doubt(orchard, tag_id, day, f"3: {problem}")
+        _record_ambiguity(orchard, tag_id, day, f"3: {problem}")
     if (counted := orchard.counted.get((tag_id, day))) is not None:
         assert stop.counted == counted, f"5: tag {tag_id} on {day} lost its count"
 
 
-def _record_doubt(orchard: Orchard, tag_id: int, day: date, problem: str) -> None:
+def _record_ambiguity(orchard: Orchard, tag_id: int, day: date, problem: str) -> None:
     """Count a good loop that gave no outcome, unless an earlier mistake is a good reason."""
     is_repaired = (tag_id, day) in orchard.repaired
     assert orchard.get_expected(tag_id, day) is Expected.MEASURED and not is_repaired, problem
     if all(tag != tag_id for tag, _ in orchard.mistaken):
-        orchard.record_error(TrackerError.DOUBT, tag_id, day, problem)
+        orchard.record_error(TrackerError.QUESTION, tag_id, day, problem)
 
 
 def read_table(store: Store) -> Table:

@@ -311,7 +311,7 @@ class Crew:
     def _is_measured(self, tag_id: int) -> bool:
         return self.load_season().load_list(tag_id, self.day).outcome is ScanOutcome.MEASURED
 
-    def _is_doubted(self, tag_id: int) -> bool:
+    def _is_ambiguous(self, tag_id: int) -> bool:
         listed = self._load_list(tag_id)
         return listed.ambiguity is not None and listed.outcome is ScanOutcome.UNKNOWN
 
@@ -320,14 +320,14 @@ class Crew:
         orchard = self.orchard
         self.walk.deliver_results()
         on_tree = len(orchard.list_fruit(tag_id, self.day))
-        is_doubted = self._is_doubted(tag_id)
+        is_ambiguous = self._is_ambiguous(tag_id)
         if (tag_id, self.day) in orchard.mistaken:
             return
-        if is_doubted and (Behavior.NO_DOUBT_ANSWERED in orchard.behaviors):
-            self.tell(tag_id, "leaves the doubt unanswered")
+        if is_ambiguous and (Behavior.NO_QUESTION_ANSWERED in orchard.behaviors):
+            self.tell(tag_id, "leaves the question unanswered")
             return
         self.tell(tag_id, "checks the list" + " at the tree" * is_at_tree)
-        if is_doubted and on_tree and not self._shows_own_fruit(tag_id):
+        if is_ambiguous and on_tree and not self._shows_own_fruit(tag_id):
             return
         has_views = bool(self._load_list(tag_id).used)
         season = self.walk.state.season
@@ -783,7 +783,7 @@ class WalkingCrew(Crew):
             self._give_at(tag_id, orchard.rng.choice(mistakes))
             self.command(undo.undo_last)
             self._check(tag_id)
-        if self._is_doubted(tag_id) or (not orchard.is_large and orchard.rng.random() < 0.3):
+        if self._is_ambiguous(tag_id) or (not orchard.is_large and orchard.rng.random() < 0.3):
             self._walk_on(tag_id)
         if orchard.happens(Behavior.BLURRED_PHOTO):
             self._take_blurred_photo(tag_id)

@@ -49,7 +49,7 @@ class Behavior(Enum):
     """The crew replaces one of the camera's sizes with a caliper reading."""
     LATE_ANSWER = auto()
     NO_ANSWER = auto()
-    NO_DOUBT_ANSWERED = auto()
+    NO_QUESTION_ANSWERED = auto()
     TWO_CREWS = auto()
     TYPO = auto()
     """A crew ends its day with a wrong caliper size, which the other corrects after the sync."""
@@ -84,7 +84,7 @@ LARGE_BLOCK_BEHAVIORS = {
     Behavior.NO_FRUIT,
     Behavior.LATE_ANSWER,
     Behavior.NO_ANSWER,
-    Behavior.NO_DOUBT_ANSWERED,
+    Behavior.NO_QUESTION_ANSWERED,
     Behavior.SKIP,
     Behavior.NEXT_DAY,
     Behavior.BLIND_CONFIRMATION,
@@ -120,7 +120,7 @@ class TrackerError(Enum):
     WRONG_RATE = "a wrong growth rate", 0.02
     FALSE_ROW = "a row of another cluster, or one fruitlet in two rows", 0.02
     MISSED_FRUIT = "no size for a visible fruitlet", 0.01
-    DOUBT = "a needless doubt", 0.04
+    QUESTION = "a needless question", 0.04
 
     def __init__(self, label: str, limit: float) -> None:
         self.label = label
@@ -191,7 +191,7 @@ class Orchard:
             stripped_fraction = max(STRIPPED_FRACTIONS)
             neighbor_fraction = max(NEIGHBOR_FRACTIONS)
             crop_ratio = min(CROP_RATIOS)
-            self.behaviors.add(Behavior.NO_DOUBT_ANSWERED)
+            self.behaviors.add(Behavior.NO_QUESTION_ANSWERED)
         self.clusters: dict[int, list[Fruit]] = {}
         self.neighbors: dict[int, tuple[Fruit, ...]] = {}
         for tag_id in range(10, 10 + count):

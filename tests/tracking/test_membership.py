@@ -72,7 +72,7 @@ def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
 
 
 @pytest.mark.parametrize("answered", [0, 1])
-def test_an_answer_on_either_visit_settles_a_doubted_first_visit(answered: int) -> None:
+def test_an_answer_on_either_visit_settles_an_ambiguous_first_visit(answered: int) -> None:
     scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
     scans[: answered + 1] = edit_last(*scans[: answered + 1]).confirm(is_at_tree=True).scans
     assert list_last(*scans).ambiguity is None
@@ -80,7 +80,7 @@ def test_an_answer_on_either_visit_settles_a_doubted_first_visit(answered: int) 
 
 
 @pytest.mark.parametrize("is_same", [True, False])
-def test_only_a_scan_of_the_same_fruit_settles_a_doubted_first_visit(is_same: bool) -> None:
+def test_only_a_scan_of_the_same_fruit_settles_an_ambiguous_first_visit(is_same: bool) -> None:
     other = zigzag(9.0)
     spheres = shift(later(ring()) if is_same else other, (48, 0, 0), 10)
     scans = scan_twins(0, ring()), pass_around(2, spheres, (0, 30, 0))

@@ -215,15 +215,15 @@ def test_half_loop_gets_a_view_at_its_end(operator: Operator) -> None:
     )
 
 
-@pytest.mark.parametrize("trouble", ["unreadable", "flips", "flipped at first", "swings"])
-def test_directions_are_known_despite_the_tag(operator: Operator, trouble: str) -> None:
+@pytest.mark.parametrize("fault", ["unreadable", "flips", "flipped at first", "swings"])
+def test_directions_are_known_despite_the_tag(operator: Operator, fault: str) -> None:
     hand = operator.hand
     hand.yaw_deg, hand.turn_noise = 20.0, 0.1
-    hand.flip_rate = float(trouble == "flipped at first")
+    hand.flip_rate = float(fault == "flipped at first")
     operator.play(hand.hold(1))
-    hand.is_tag_readable = trouble != "unreadable"
-    hand.flip_rate = 0.4 if trouble == "flips" else 0.0
-    hand.card_deg = 10.0 if trouble == "swings" else 0.0
+    hand.is_tag_readable = fault != "unreadable"
+    hand.flip_rate = 0.4 if fault == "flips" else 0.0
+    hand.card_deg = 10.0 if fault == "swings" else 0.0
     operator.play(hand.trace(OVAL[:300], 5), hand.hold(0.25))
     assert operator.cue.coverage is not None and len(operator.photos) >= 6
     true_deg = np.array(operator.directions_deg) - (20, 0)

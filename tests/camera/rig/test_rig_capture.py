@@ -367,9 +367,9 @@ def test_unsupported_trigger_is_an_error(bench: Bench) -> None:
 
 def test_layout_that_does_not_match_the_images_is_reported(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.ALTERNATING)
-    for layout, doubts in ((f'layout = "{Shape.SIDE_BY_SIDE}"\n', 1), ("", 0)):
+    for layout, warning_count in ((f'layout = "{Shape.SIDE_BY_SIDE}"\n', 1), ("", 0)):
         with bench.opened(QUICK + layout) as rig:
-            assert sum("alternating left and right images" in n for n in rig.notes) == doubts
+            assert sum("alternating left and right images" in n for n in rig.notes) == warning_count
 
 
 def test_camera_cropped_by_another_program_uses_its_full_size(tmp_path: Path) -> None:

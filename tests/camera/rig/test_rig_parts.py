@@ -308,9 +308,9 @@ def test_gray_and_color_previews_are_subsampled() -> None:
 def test_layout_that_does_not_match_the_image_gives_a_warning(
     carrying: StereoLayout, size_px: tuple[int, int], sources: int, phrase: str
 ) -> None:
-    doubt = check_layout(carrying, size_px, sources)
-    assert doubt is not None and phrase in doubt and "`layout`" in doubt
-    assert f"{size_px[0]} x {size_px[1]} pixels" in doubt
+    warning = check_layout(carrying, size_px, sources)
+    assert warning is not None and phrase in warning and "`layout`" in warning
+    assert f"{size_px[0]} x {size_px[1]} pixels" in warning
     assert check_layout(guess_layout(size_px, sources), size_px, sources) is None
 
 

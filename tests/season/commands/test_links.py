@@ -67,7 +67,7 @@ def test_filming_another_cluster_twice_gives_no_rates_from_the_first(made: Store
     assert not any(each.growth for each in compute_forecast(record).by_tag[TAG_ID])
 
 
-def test_a_doubt_is_reported_although_the_next_day_fits_it(made: StoredWalk) -> None:
+def test_an_ambiguity_is_reported_although_the_next_day_fits_it(made: StoredWalk) -> None:
     photograph(made, made.visit(0), 12, (9.0, 8.0, 7.5))
     photograph(made, made.visit(4), 12, (12.0, 11.0, 10.5))
     scan(made, 0, ring())

@@ -284,7 +284,9 @@ def test_caliper_size_ends_bare(walk: OrchardWalk) -> None:
 
 
 @pytest.mark.integration
-def test_old_answer_of_fallen_for_every_row_says_bare_despite_a_doubt(walk: OrchardWalk) -> None:
+def test_old_answer_of_fallen_for_every_row_says_bare_despite_an_ambiguity(
+    walk: OrchardWalk,
+) -> None:
     circle(walk, OTHER_CLUSTER)
     visit = open_visit(walk)
     for number in range(1, 5):

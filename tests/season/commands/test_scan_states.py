@@ -184,7 +184,7 @@ def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
 
 
 @pytest.mark.integration
-def test_another_crews_doubted_scan_does_not_take_a_sheet_away(
+def test_another_crews_ambiguous_scan_does_not_take_a_sheet_away(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     with small_store(tmp_path_factory.mktemp("other")) as store:

@@ -76,14 +76,14 @@ def test_each_guide(guide: Guide, tag_id: int, expected: Look) -> None:
 
 
 @pytest.mark.parametrize("guide", Guide)
-def test_trouble_is_audible_and_outranks_the_aim(tmp_path: Path, guide: Guide) -> None:
-    troubles = {
+def test_a_fault_is_audible_and_outranks_the_aim(tmp_path: Path, guide: Guide) -> None:
+    faults = {
         "✗ NO CAMERA": replace(AIM, camera=CameraState.LOST),
         "✗ NO ANALYSIS": replace(AIM, analysis=AnalysisStatus(AnalysisState.STOPPED)),
         "✗ NO CALIBRATION": replace(AIM, uncalibrated="There is no calibration."),
         "✗ NO SIZES": replace(AIM, shown=shown_with(tmp_path, failure="It hung.")),
     }
-    for headline, state in troubles.items():
+    for headline, state in faults.items():
         assert look(state, guide) == (Tone.BAD, headline, Tune.ERROR)
         assert build_band(state, None, "The disk is full.").headline == "✗ NOT SAVED"
 

@@ -151,7 +151,7 @@ def test_neither_a_remote_nor_enter_confirms(incomplete: Revisited) -> None:
     assert not incomplete.state.fruitlets.is_confirmed
 
 
-def test_check_screen_leads_from_a_doubted_list_to_the_earlier_one(cluster: Revisited) -> None:
+def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(cluster))
         await driven.press("g", "c")

@@ -88,7 +88,7 @@ def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
 
 
 @pytest.mark.integration
-def test_each_doubt_of_a_messy_folder_is_settled_in_the_app(phone: Phone) -> None:
+def test_each_held_pass_of_a_messy_folder_is_settled_in_the_app(phone: Phone) -> None:
     async def script(grower: Grower) -> None:
         await grower.press("WELCOME", "v")
         await grower.fill_in("Which folder", str(phone.folder / "DCIM"))

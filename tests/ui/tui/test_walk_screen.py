@@ -157,11 +157,11 @@ def test_corrections_need_a_photo() -> None:
 def test_confirmation_ignores_keys_meant_for_walk() -> None:
     """Pressing Enter twice or Space once too often never accepts an unseen capture."""
     insisted: list[str] = []
-    doubt = ApprovalRequested("Keep it anyway?", lambda: insisted.append("yes"))
+    question = ApprovalRequested("Keep it anyway?", lambda: insisted.append("yes"))
 
     async def script(driven: AppDriver) -> None:
         for answer in ("Y", "n", "escape"):
-            await driven.send(AIM, doubt)
+            await driven.send(AIM, question)
             for key in ("u", "f", "r", "backspace"):
                 await driven.press(key)
                 assert "Keep it anyway?" in driven.text
@@ -188,11 +188,11 @@ def test_confirmation_can_be_answered_by_mouse() -> None:
 
 
 def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
-    doubt = ApprovalRequested("This photo has no verdict. Keep it anyway?", lambda: None)
+    question = ApprovalRequested("This photo has no verdict. Keep it anyway?", lambda: None)
 
     async def script(driven: AppDriver) -> None:
         saved = replace(AIM, shown=shown_with(tmp_path))
-        await driven.send(saved, doubt, saved)
+        await driven.send(saved, question, saved)
         assert "Keep it anyway?" in driven.text
         await driven.send(verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED))
         assert "Keep it anyway?" not in driven.text

@@ -80,7 +80,7 @@ def test_error_that_depends_on_the_size_is_no_error_of_scale(
 
 
 @pytest.mark.parametrize("word", ["fallen", ""])
-def test_doubted_scans_of_stripped_clusters_are_failures(trial: Trial, word: str) -> None:
+def test_ambiguous_scans_of_stripped_clusters_are_failures(trial: Trial, word: str) -> None:
     stripped = TAGS[:3]
     trial.scan(0)
     trial.scan(4, tags=TAGS[3:])

@@ -42,7 +42,7 @@ def list_outcomes(report: ImportReport) -> dict[str, str]:
     return {each.name: each.outcome.value for each in report.files}
 
 
-def list_doubts(report: ImportReport) -> list[HoldCode]:
+def list_hold_codes(report: ImportReport) -> list[HoldCode]:
     return [each.hold_reason.kind for each in report.rows if each.hold_reason]
 
 
@@ -88,11 +88,11 @@ def test_two_new_passes_that_conflict_are_both_held_and_the_rest_go_in(
     phone.film("2.mov", FIRST, Loop(9), *[other] * (not is_one_video))
     shown: list[Progress] = []
     report = run_import(phone.request(), shown.append)
-    assert list_doubts(report) == [kind, kind] and list(phone.list_sizes()) == [(FIRST, 9)]
+    assert list_hold_codes(report) == [kind, kind] and list(phone.list_sizes()) == [(FIRST, 9)]
     assert list_outcomes(report)["2.mov"] == ("measured" if is_one_video else "held")
     assert next(each.rows[0] for each in shown if each.rows).outcome is Outcome.MEASURED
     work = list(phone.analyzed), list(phone.read)
-    assert list_doubts(phone.run()) == [kind, kind] and (phone.analyzed, phone.read) == work
+    assert list_hold_codes(phone.run()) == [kind, kind] and (phone.analyzed, phone.read) == work
 
 
 def test_pass_that_contradicts_a_stored_one_is_held_or_takes_its_place(phone: Phone) -> None:
@@ -129,7 +129,7 @@ def test_another_cluster_on_a_later_visit_goes_in_with_a_question(phone: Phone) 
 
 
 @pytest.mark.parametrize("day", [None, date(2016, 3, 1), date(2026, 11, 26)])
-def test_doubtful_date_holds_only_its_own_pass(phone: Phone, day: date | None) -> None:
+def test_implausible_date_holds_only_its_own_pass(phone: Phone, day: date | None) -> None:
     phone.run(phone.film("1.mov", FIRST, Loop()))
     phone.film("2.mov", day, GROWN)
     phone.film("3.mov", FIRST, Loop(9))
@@ -249,7 +249,7 @@ def test_copy_with_the_same_frames_can_replace_its_misdated_original(phone: Phon
 def test_copy_of_a_pass_that_is_held_for_its_date_is_held_too(phone: Phone) -> None:
     phone.film("1.mov", date(2016, 3, 1), Loop())
     phone.film("2.mov", FIRST, Loop())
-    assert list_doubts(phone.run()) == [HoldCode.ODD_DATE, HoldCode.COPY]
+    assert list_hold_codes(phone.run()) == [HoldCode.ODD_DATE, HoldCode.COPY]
 
 
 def test_stored_pass_moves_to_another_block_with_its_tag_size_and_stays(phone: Phone) -> None:

@@ -136,10 +136,10 @@ def test_already_captured_tag_gives_warning(walk: WalkHarness) -> None:
 
 def test_tag_outside_planned_route_needs_confirmation(walk: WalkHarness) -> None:
     take_planned(walk)
-    doubt, _ = walk.after(do(correct_tag, 40), ApprovalRequested)
-    assert doubt.message.startswith("Tag 40 is not on this route.")
+    question, _ = walk.after(do(correct_tag, 40), ApprovalRequested)
+    assert question.message.startswith("Tag 40 is not on this route.")
     walk.analysis.outcomes.append(make_walk_result(40))
-    _, state = walk.after(doubt.approve, VerdictReady)
+    _, state = walk.after(question.approve, VerdictReady)
     assert [tag for _, tag in list_stops(state)] == [5, 40, 6]
     _, state = walk.after(do(undo_last), Done)
     assert [tag for _, tag in list_stops(state)] == [5, 6]

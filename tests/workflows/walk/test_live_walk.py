@@ -168,8 +168,8 @@ def test_failed_analysis_keeps_capture(walk: WalkHarness) -> None:
     assert state.shown is not None
     assert (state.shown.stage, state.shown.failure) == (Stage.FAILED, error.error.message)
     assert (state.waiting, state.failed) == (0, 1)
-    doubt, _ = walk.after(do(finish_scan), ApprovalRequested)
-    _, state = walk.after(doubt.approve, Done)
+    question, _ = walk.after(do(finish_scan), ApprovalRequested)
+    _, state = walk.after(question.approve, Done)
     assert state.tag_id == 12
 
 
@@ -283,8 +283,8 @@ def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
     walk.after(do(finish_scan), Done)
     state = walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.warnings == ("Tag 11 is already done.",)
-    doubt, _ = walk.after(do(correct_tag, 11), ApprovalRequested)
-    assert doubt.message.startswith("Tag 11 is already done")
+    question, _ = walk.after(do(correct_tag, 11), ApprovalRequested)
+    assert question.message.startswith("Tag 11 is already done")
     done, _ = walk.after(do(go_to, 11), Done)
     assert done.message == "At tag 11, which is already done."
 
@@ -292,8 +292,8 @@ def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
 def test_retake_verdict_is_accepted_only_by_override(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.BLURRED))
-    doubt, _ = walk.after(do(finish_scan), ApprovalRequested)
-    _, state = walk.after(doubt.approve, Done)
+    question, _ = walk.after(do(finish_scan), ApprovalRequested)
+    _, state = walk.after(question.approve, Done)
     assert state.tag_id == 12
 
 
@@ -367,8 +367,8 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
     assert (state.tag_id, state.next_tag) == (None, None)
     refused, _ = walk.after(do(finish_scan), Refused)
     assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")
-    doubt, _ = walk.after(SHOOT, ApprovalRequested)
-    assert doubt.message == (
+    question, _ = walk.after(SHOOT, ApprovalRequested)
+    assert question.message == (
         "Skipped: tags 11, 12, 21, 22. Photograph a cluster that is not on the route?"
     )
     assert walk.camera.taken == 0
@@ -379,8 +379,8 @@ def test_walk_is_complete_if_all_clusters_are_accepted(walk: WalkHarness) -> Non
     for tag_id in walk.made.tags:
         walk.made.accept(walk.visit, tag_id)
     assert walk.start().tag_id is None
-    doubt, _ = walk.after(SHOOT, ApprovalRequested)
-    assert doubt.message.startswith("All clusters are done.")
+    question, _ = walk.after(SHOOT, ApprovalRequested)
+    assert question.message.startswith("All clusters are done.")
     assert walk.camera.taken == 0
 
 

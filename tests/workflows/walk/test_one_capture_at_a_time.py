@@ -198,8 +198,8 @@ def test_capture_on_another_day_waits_for_confirmation(walk: WalkHarness) -> Non
     changes: list[DateChange | None] = [day]
     walk.start(another_day=lambda: changes[-1])
     for press in (SHOOT, lambda: walk.camera.press()):
-        doubt, _ = walk.after(press, DateApprovalRequested)
-        assert doubt.day == day
+        question, _ = walk.after(press, DateApprovalRequested)
+        assert question.day == day
     assert walk.captures == ()
     changes.append(None)
     walk.after(SHOOT, Saved)

@@ -116,9 +116,9 @@ def test_date_before_last_visit_needs_confirmation(dated: DatedSetup, north: Wal
     dated.day -= timedelta(days=14)
     setup = dated.reload()
     assert (setup.block, setup.visit) == (north.block, None)
-    doubt = setup.get_clock_warning()
-    assert doubt is not None
-    assert doubt.startswith(
+    warning = setup.get_clock_warning()
+    assert warning is not None
+    assert warning.startswith(
         "The computer's date is 07 May 2026, but the last visit was on 21 May 2026."
     )
     setup.open_visit(dated.day)
@@ -133,9 +133,9 @@ def test_date_before_release_needs_confirmation(
     dated.day = day
     for _ in range(2):
         setup = dated.reload()
-        doubt = setup.get_clock_warning()
-        assert setup.visit is None and doubt is not None
-        assert doubt.startswith(
+        warning = setup.get_clock_warning()
+        assert setup.visit is None and warning is not None
+        assert warning.startswith(
             f"The computer's date is {day:%d %b %Y}, which is before this version"
         )
         setup.open_visit(day)
