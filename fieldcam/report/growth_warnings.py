@@ -69,7 +69,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     ),
     Code.REJECTED_FIRST_LIST: (
         "Tag {items} is left out, because its first list was marked as wrong.",
-        "If the fruit on that list has only dropped, reopen it, or the crop load is too high.",
+        "Reopen that list if its fruit has dropped since. Leaving it out overstates the crop load.",
     ),
     Code.UNMATCHED_CALIPERS: (
         "Tag {items} has a caliper entry for a fruitlet that its earlier list no longer has.",
