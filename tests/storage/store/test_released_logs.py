@@ -11,10 +11,11 @@ from fieldcam.storage.journal.fold import fold
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.journal import iter_log
 from fieldcam.types import Presence
+from fieldcam.types.checked_lists import Absence, Confirmation
 
 FOLDER = Path(__file__).parents[2] / "samples/logs"
 LOGS = sorted(FOLDER.glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = {events.ListStored, events.Matched}
+UNRELEASED: set[type[events.Event]] = set()
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -64,6 +65,16 @@ def test_log_of_0_9_0_keeps_its_corrections_without_applying_them() -> None:
     (capture,) = scan.captures
     assert capture.is_kept
     assert scan.corrected_views == {capture.id} and scan.stored_list is None
+
+
+def test_log_of_0_10_0_keeps_its_checked_lists() -> None:
+    season = read_seasons(FOLDER / "0.10.0.jsonl")[0]
+    checked = season.get_scan(11, date(2026, 5, 26)).checked
+    assert [(row.number, len(row.pixels)) for row in checked.rows] == [(1, 1), (2, 1), (3, 0)]
+    assert [(row.number, row.absence) for row in checked.missing] == [(4, Absence.STATED_FALL)]
+    assert checked.confirmation == Confirmation(3, is_complete=True)
+    assert checked.same_cluster and checked.accepts_gain and checked.counted == 3
+    assert len(season.get_scan(12, date(2026, 5, 21)).checked.removed) == 1
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:

@@ -3,9 +3,16 @@
 from datetime import date
 
 from fieldcam.storage.journal import events as e
-from fieldcam.types import Answer, Flag, ReasonCode, Setting, Status
+from fieldcam.types import Answer, EntryId, Flag, ReasonCode, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
-from fieldcam.types.checked_lists import CheckedList, CheckedRow, Confirmation, Outline
+from fieldcam.types.checked_lists import (
+    Absence,
+    CheckedList,
+    CheckedRow,
+    Confirmation,
+    MissingRow,
+    Outline,
+)
 from fieldcam.types.warps import PixelWarp
 from support.factories.results import encoded, made_fruitlet
 from support.sync import POSITION
@@ -13,6 +20,26 @@ from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk
 
 HOSTILE = "'; DROP TABLE journal; --\0\t\\N \N{GREEN APPLE}"
+
+
+def build_later_list(earlier: EntryId, view: EntryId) -> CheckedList:
+    """Return a second visit's list, with the statements that only such a list can hold."""
+    return CheckedList(
+        views=(view,),
+        rows=(
+            CheckedRow(1, ((view, (100, 100)),)),
+            CheckedRow(2, ((view, (130, 100)),)),
+            CheckedRow(3, earlier=((earlier, (160, 100)),)),
+        ),
+        unlisted=((view, (160, 100)), (view, (190, 100))),
+        last_number=5,
+        confirmation=Confirmation(3, is_complete=True),
+        missing=(MissingRow(4, Absence.STATED_FALL, ((earlier, (190, 100)),)),),
+        counted=3,
+        same_cluster=((earlier, (100, 100)), (view, (100, 100))),
+        accepted_gain=0,
+        search_after=view,
+    )
 
 
 def add_every_kind(walk: StoredWalk) -> None:
@@ -57,6 +84,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.TagCorrected(other, 12),
         e.PhotoNoted(one, HOSTILE),
         e.ListStored(first, 12, checked, "confirmed 1 fruitlet"),
+        e.ListStored(later, 11, build_later_list(one, two), "confirmed 3 fruitlets"),
         e.Matched(first, 11, number=2, pixels=((one, (190, 100)),)),
         e.PassRecorded(walk.block, (one, two), is_complete=True),
         e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
