@@ -41,7 +41,7 @@ class Playback:
     """The controls of a video that plays into a walk. Any thread may pause it."""
 
     on_end: Callable[[], object] = lambda: None
-    """Is called in place of each preview after the last."""
+    """Is called for each preview after the last frame."""
     is_paused: bool = False
     is_real_time: bool = True
     held_until_s: float = -float("inf")
@@ -98,17 +98,22 @@ class RecordedCamera:
         return 0.0 if self._last is None else self._last.time_s
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the next frame to look at, or None at the end. A pause repeats the last one."""
+        """Return the next frame to look at, or None at the end.
+
+        A playback repeats its last frame instead, as in a pause, because a walk takes missing
+        frames for a fault of the camera.
+        """
         playback = self._playback
         if playback is not None and playback.is_still and self._last is not None:
             time.sleep(IDLE_S if playback.is_paused else HELD_FRAME_S)
             return self._last
         width, height = self.info.frame_px
         if (found := self._call(_read_preview, PREVIEW_STEP)) is None:
-            if playback is not None:
-                playback.on_end()
-                time.sleep(IDLE_S)
-            return None
+            if playback is None:
+                return None
+            playback.on_end()
+            time.sleep(IDLE_S)
+            return self._last
         time_s, left = found
         if playback is not None and playback.is_real_time:
             due_s = time.monotonic() - time_s

@@ -261,14 +261,16 @@ def test_photo_is_the_sharpest_frame_of_its_interval(tmp_path: Path) -> None:
         assert list_preview_times(camera) == [0.25]
 
 
-def test_pause_repeats_the_frame_and_the_end_is_announced(tmp_path: Path) -> None:
+def test_pause_and_the_announced_end_repeat_the_frame(tmp_path: Path) -> None:
     ended: list[bool] = []
     playback = Playback(lambda: ended.append(True))
     with RecordedCamera(write_noise(tmp_path / "walk.avi", 2, 8), NOON, playback) as camera:
         first, playback.is_paused = camera.preview(0), True
         assert camera.preview(0) is first
         playback.is_paused = False
-        assert (list_preview_times(camera), ended) == ([0.125], [True])
+        last = camera.preview(0)
+        assert last is not None and (last.time_s, ended) == (0.125, [])
+        assert camera.preview(0) is last and ended == [True]
 
 
 def test_held_video_skips_no_frame(tmp_path: Path) -> None:
@@ -276,7 +278,9 @@ def test_held_video_skips_no_frame(tmp_path: Path) -> None:
     with RecordedCamera(write_noise(tmp_path / "a.avi", 3, 8), NOON, playback) as camera:
         assert camera.preview(0) is camera.preview(0)
         playback.held_until_s = 0.0
-        assert list_preview_times(camera) == [0.125, 0.25]
+        for time_s in 0.125, 0.25:
+            camera.preview(0)
+            assert camera.time_s == time_s
 
 
 def test_crash_of_the_decoder_is_an_error_about_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
