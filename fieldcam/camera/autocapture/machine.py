@@ -552,7 +552,7 @@ class CaptureMachine:
         # A planned extra view is due by now. Without one, any steady aim will do.
         is_in_position = self._extra_view is not None or self._aim.is_steady
         self._fire(orbit, self._may_fire_unasked and can_fire and is_in_position)
-        return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
+        return Guide.HOLD_FOR_VIEW if self._may_fire_unasked else Guide.PRESS
 
     def _plan_extra_view(self) -> None:
         """Create, advance or drop `_extra_view`, which guides the camera to the scan's extra view.

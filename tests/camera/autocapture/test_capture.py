@@ -377,6 +377,14 @@ def test_look_is_taken_in_the_direction_that_was_asked_for(
     assert moved_deg == pytest.approx(30 * np.array(way), abs=6)
 
 
+def test_guide_tells_an_extra_view_from_a_pass(operator: Operator) -> None:
+    assert operator.play(operator.hand.hold(0.25)) is Guide.HOLD
+    operator.scan()
+    operator.answer(NextStep.LEFT)
+    operator.recharge_s = 100.0
+    assert operator.play(operator.hand.swing(-45, 2)) is Guide.HOLD_FOR_VIEW
+
+
 def test_way_to_a_look_is_counted_from_where_the_hand_ends_its_loop(operator: Operator) -> None:
     hand = operator.hand
     operator.circle(LOOPS["oval from the side and back"][:-30], 6)

@@ -64,6 +64,7 @@ def test_each_step_of_a_scan(tmp_path: Path) -> None:
         (Guide.CLOSER, 12, (Tone.ASK, "+ CLOSER", Tune.CLOSER)),
         (Guide.FARTHER, 12, (Tone.ASK, "- BACK", Tune.FARTHER)),
         (Guide.HOLD, 12, (Tone.BUSY, "● HOLD STILL", None)),
+        (Guide.HOLD_FOR_VIEW, 12, (Tone.BUSY, "● HOLD STILL", None)),
         (Guide.CIRCLE, 12, (Tone.BUSY, "● CIRCLE", None)),
         (Guide.PRESS, 12, (Tone.BUSY, "● READY", None)),
         (Guide.OTHER_TAG, 21, (Tone.BUSY, "● TAG 21", None)),
@@ -146,7 +147,15 @@ def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
 
 def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) -> None:
     blurred = verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED)
-    assert look(blurred, Guide.HOLD)[:2] == (Tone.BAD, "✗ RETAKE")
+    for guide in Guide.HOLD, Guide.HOLD_FOR_VIEW:
+        assert look(blurred, guide)[:2] == (Tone.BAD, "✗ RETAKE")
+
+
+def test_a_pass_is_announced_while_the_last_cluster_is_still_shown(tmp_path: Path) -> None:
+    route = ended(*[ScanState.MEASURED] * 4).route
+    measured = replace(verdict(tmp_path, Status.ACCEPT), route=route)
+    cue = live_frame(Guide.HOLD, 21).cue
+    assert build_band(measured, cue) == build_band(AIM, cue)
 
 
 def test_a_scan_shows_how_many_views_remain(tmp_path: Path) -> None:

@@ -199,8 +199,9 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
         return None
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
     is_flawed = state.fruitlets.next_step is NextStep.RETAKE and not state.fruitlets.is_interrupted
+    has_new_photo = state.shown is not None and not _is_dealt_with(state.shown)
     match cue.guide:
-        case Guide.HOLD if is_flawed and state.shown and not _is_dealt_with(state.shown):
+        case Guide.HOLD | Guide.HOLD_FOR_VIEW if is_flawed and has_new_photo:
             return None  # The flaw is what the operator needs to know.
         case Guide.CLOSER:
             return Band(
@@ -212,7 +213,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             return Band(Tone.BUSY, f"● {name.upper()}", "Keep aiming at it to go to its cluster.")
         case Guide.FOREIGN_TAG:
             return Band(Tone.ASK, "! OTHER TAG", f"{name} is not on this route.")
-        case Guide.HOLD if state.fruitlets.used and not state.scan_state.is_due:
+        case Guide.HOLD_FOR_VIEW:
             return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken automatically.", "● HOLD")
         case Guide.HOLD:
             return Band(Tone.BUSY, "● HOLD STILL", "Circle when you hear the tone.", "● HOLD")

@@ -306,7 +306,8 @@ def mark_live(frame: Previewed) -> Marks:
     if tag is not None and seen.calibration is not None:
         step = seen.calibration.width_px / frame.image.shape[1]
         tag = replace(tag, corners_px=tuple((step * x, step * y) for x, y in tag.corners_px))
-    has_frame = frame.cue.guide.is_during_pass or frame.cue.guide in (Guide.HOLD, Guide.MOVE)
+    guide = frame.cue.guide
+    has_frame = guide.is_during_pass or guide in (Guide.HOLD, Guide.HOLD_FOR_VIEW, Guide.MOVE)
     return Marks(tuple(rings), tag, has_frame=has_frame)
 
 
