@@ -59,13 +59,22 @@ class WalkView:
         return self.cue.guide is not Guide.NOTHING
 
     @property
+    def awaits_views(self) -> bool:
+        """Whether views of the current scan are still being taken or analyzed."""
+        state = self.state
+        if self.cue is not None and self.cue.guide.is_during_pass:
+            return True
+        if state.tag_id is None:
+            return False
+        return state.season.get_scan(state.tag_id, state.day).is_analyzing
+
+    @property
     def can_check(self) -> bool:
         """Whether the current scan has a list to check, and awaits no view or result."""
         state = self.state
         if state.tag_id is None or not state.fruitlets.used or state.fruitlets.is_interrupted:
             return False
-        is_circling = self.cue is not None and self.cue.guide.is_during_pass
-        return not (is_circling or state.season.get_scan(state.tag_id, state.day).is_analyzing)
+        return not self.awaits_views
 
     @property
     def is_check_due(self) -> bool:

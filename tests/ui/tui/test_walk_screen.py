@@ -428,6 +428,24 @@ def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> Non
     assert format_tally(replace(listed, next_step=NextStep.DONE)) == "6 of 6"
 
 
+def test_full_count_is_provisional_while_views_are_to_come(tmp_path: Path) -> None:
+    done = verdict(tmp_path, Status.ACCEPT)
+    with revisited(tmp_path / "data") as cluster:
+        cluster.photograph(cluster.visit, later(ring()), TURNED)
+        cluster.made.take(cluster.visit, TAG, view=2)
+        waiting = replace(cluster.state, fruitlets=done.fruitlets)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(done)
+        assert driven.read("#tally") == "5 of 5"
+        await driven.send(waiting)
+        assert driven.read("#tally") == "5 of 5 so far"
+        await driven.send(done, live_frame(Guide.CIRCLE))
+        assert driven.read("#tally") == "5 of 5 so far"
+
+    drive(SMALL, script)
+
+
 def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM, Done("Undone: the skip on tag 11."), replace(AIM, tag_id=11))

@@ -273,7 +273,7 @@ class WalkScreen(RoutePage, CheckingPage):
         self._update_check(view, is_frame)
         self._report_change()
         band = view.band
-        tally = format_tally(state.fruitlets, self.size.width >= 100)
+        tally = format_tally(state.fruitlets, self.size.width >= 100, view.awaits_views)
         check = self.check_view
         if check is not None and check.band is not None and band.tone is not Tone.BAD:
             self.query_one(BandPanel).show(check.band, check.tally)

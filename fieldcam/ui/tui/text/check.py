@@ -92,10 +92,13 @@ def format_wrong(day: date) -> str:
     return f"{format_day(day)} is wrong"
 
 
-def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
-    """Format how many of the fruitlets on the tree have a size, once a view counts."""
+def format_tally(listed: FruitletList, has_dots: bool = False, awaits_views: bool = False) -> str:
+    """Format how many of the fruitlets on the tree have a size, once the list has a usable view.
+
+    `awaits_views` says whether more views are being taken or analyzed.
+    """
     sized = listed.count(Presence.SIZED)
     dots = f"{'● ' * sized}{'○ ' * (listed.on_tree - sized)} " if has_dots else ""
-    if 0 < sized == listed.on_tree and listed.next_step.is_move:
+    if 0 < sized == listed.on_tree and (awaits_views or listed.next_step.is_move):
         return f"{dots}{sized} of {sized} so far"  # Otherwise, the scan would look finished.
     return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""

@@ -454,7 +454,7 @@ class WalkPresenter(PagePresenter):
         listed = view.state.fruitlets
         return replace(
             _show_band(view.band),
-            tally=format_tally(listed),
+            tally=format_tally(listed, awaits_views=view.awaits_views),
             is_live=view.live is not None,
             gauge=view.gauge,
             directions=view.directions,
