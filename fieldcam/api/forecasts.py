@@ -170,7 +170,7 @@ class Calipers:
                 short.
             answers: Answers to questions about the data, such as {"skipped": "none"}. They are
                 named like the options of `fieldcam growth`.
-            ignore_unread: Confirms that `unread` doesn't matter, as in `read_calipers`.
+            ignore_unread: States that `unread` doesn't matter, as in `read_calipers`.
 
         Raises:
             InputError: If an argument is invalid, or no fruitlet has a size on both visits.
@@ -238,7 +238,7 @@ def read_calipers(
         dates: The dates of the visits, if the table only numbers them.
         roles: What parts of the file are, such as {"column F": "2026-05-26", "row 9": "ignore"}.
             The error for a part that needs a role gives its name.
-        ignore_unread: Confirms that the text and formats in `Calipers.unread` don't matter.
+        ignore_unread: States that the text and formats in `Calipers.unread` don't matter.
             Until then, there is no recommendation if they could change it.
 
     Raises:

@@ -51,7 +51,7 @@ def fill_blanks(block: BlockRecord, assumptions: Assumptions) -> tuple[BlockReco
 def exclude_bare_trees(
     block: BlockRecord, assumptions: Assumptions
 ) -> tuple[BlockRecord, list[str], Choice]:
-    """Treat trees that alone lost every fruitlet at once as skipped, unless the user confirms it.
+    """Treat trees that alone lost every fruitlet at once as skipped, unless the user denies that.
 
     Frost can strip a tree, but so does a 0 in each cell of a tree that is still to be measured.
 
@@ -68,7 +68,7 @@ def exclude_bare_trees(
             tags = _find_skipped_trees(_list_losses(hanging, visit), emptied, block.tree_of)
             since |= {tag: visit.get_day(tag) for tag in tags}
     trees = sorted({block.tree_of[tag] for tag in since})
-    if Assumption.SKIPPED_NONE in assumptions.answers:  # That answer confirms the losses too.
+    if Assumption.SKIPPED_NONE in assumptions.answers:  # That answer covers these losses too.
         trees = []
     if block.source.is_camera:  # A person has called each of those clusters bare.
         trees = []

@@ -72,7 +72,7 @@ About 1% of the views of other clusters reached it, but a crowded cluster can fi
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
 DEPTH_ERROR_SD_MM, GROSS_DEPTH_ERROR_SD_MM = 7.0, 25.0
-"""The error of a depth that is wrong. The width in the image must confirm a gross one."""
+"""The error of a depth that is wrong. The width in the image must support a gross one."""
 WIDTH_TOLERANCE = 0.15
 """The fraction by which a fruitlet's width in two views may differ."""
 MAX_DUPLICATE_SD = 2.8

@@ -8,7 +8,7 @@ reject with status A003.
 
 The reader asks the assembler for a window, receives one transfer into it and reports the byte
 count. An out-of-order transfer ruins the current frame, and everything is then dropped until the
-next leader. A frame is delivered only if its trailer confirms it.
+next leader. A frame is delivered only if its trailer agrees with it.
 """
 
 import struct

@@ -35,7 +35,7 @@ class TableOptions:
 
     Attributes:
         dates: The visit dates, if the table only numbers its visits.
-        ignore_unread: Confirm that the table's unread text and formats don't matter.
+        ignore_unread: State that the table's unread text and formats don't matter.
         bloom_clusters: Mean flower clusters per tree.
         target: Target crop load in fruit/tree.
         trunk: Mean trunk girth, as "12.6 cm", or diameter, as "d 4 cm".

@@ -105,7 +105,7 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
     """Repair the data folder: its database, its log and corrupted results.
 
     Args:
-        yes: Do not ask for confirmation.
+        yes: Do not ask for approval.
     """
     from fieldcam.storage.store import recovery
     from fieldcam.storage.store.folder import resolve_data_path
@@ -125,7 +125,7 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
 def _ask_to_recover(path: Path) -> bool:
     """Show the problems and ask for approval, since a restore may still be running."""
     if not is_interactive():
-        raise InputError("Nothing was written. Confirm in a terminal, or pass --yes in a script.")
+        raise InputError("Nothing was written. Run this in a terminal, or pass --yes in a script.")
     lines = list(describe_problems(path))
     for line in lines[:MAX_SHOWN]:
         narrate(line)

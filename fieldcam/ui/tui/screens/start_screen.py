@@ -203,7 +203,7 @@ class StartScreen(FullScreen):
         try:
             known = load_spreadsheets(self._data)
             sheet = sheet or await dialogs.ask_for_file(app)
-            # The last spray is confirmed every time, because advice that misses one is dangerous.
+            # The app asks about the spray every time, because advice that misses one is dangerous.
             sheet = sheet and await dialogs.review_spreadsheet(app, sheet, known, today)
             if sheet is not None:
                 save_spreadsheet(self._data, sheet)

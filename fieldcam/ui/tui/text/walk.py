@@ -57,7 +57,7 @@ def build_band(
 
 def build_question_band(question: str) -> Band:
     """Return the band for a question that a command asks."""
-    return Band(Tone.ASK, "? CONFIRM", question)
+    return Band(Tone.ASK, "? QUESTION", question)
 
 
 def build_covered_band(state: WalkState, cover: str) -> Band:
@@ -294,7 +294,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         elif listed.unsettled:
             reason = f"{name_unsettled(listed)} no size yet. {circle}."
         elif uncertain := [row.number for row in listed.fruitlets if row.is_uncertain]:
-            reason = f"{circle} to confirm number {uncertain[0]}."
+            reason = f"{circle} to identify number {uncertain[0]}."
         if cue is not None and cue.guide is Guide.FIND_TAG:
             reason = f"Keep tag {state.tag_id} in view."
         headline = f"{arrow} MOVE {step.upper()}"
