@@ -170,7 +170,7 @@ class Reconstruction:
     """The number of usable views that were left out, although they show the tag."""
     stated: frozenset[Landmark] = frozenset()
     """The landmarks that the operator said are the cluster's."""
-    is_closed: bool = False
+    has_only_stated: bool = False
     """Whether the operator also said that no other landmark is."""
 
     @cached_property
@@ -195,7 +195,7 @@ class Reconstruction:
     @property
     def candidates(self) -> list[Landmark]:
         """The landmarks that may be the cluster's, given what the operator said."""
-        if not (self.stated or self.is_closed):
+        if not (self.stated or self.has_only_stated):
             return list(self.landmarks)
         return [
             landmark
@@ -259,7 +259,7 @@ class Reconstruction:
     ) -> tuple[dict[Landmark, float], list[Landmark]]:
         """Return each landmark's probability of belonging to the cluster, and the members."""
         landmarks = self.landmarks
-        if self.is_closed or not landmarks:
+        if self.has_only_stated or not landmarks:
             members = [landmark for landmark in landmarks if landmark in self.stated]
             return {landmark: float(landmark in members) for landmark in landmarks}, members
         is_known_member = [landmark in known_members for landmark in landmarks]

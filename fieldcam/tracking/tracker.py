@@ -474,9 +474,9 @@ class _Tracker:
         if scan.is_touched:
             self._fill_hidden_rows(statements)
             members = frozenset({*statements.rows, *statements.entries})
-            self.reconstruction = replace(by_views, stated=members, is_closed=True)
-        is_vouched_for = scan.checked.confirmation is not None or self._is_called_same(statements)
-        membership = (self.reconstruction if is_vouched_for else by_views).membership
+            self.reconstruction = replace(by_views, stated=members, has_only_stated=True)
+        matches_stated = scan.checked.confirmation is not None or self._is_called_same(statements)
+        membership = (self.reconstruction if matches_stated else by_views).membership
         membership = membership | dict.fromkeys(statements.entries, 1.0)
         matched, fits = self._match_tracks(statements, membership)
 
@@ -552,7 +552,7 @@ class _Tracker:
         last, reference = next(visit for visit in reversed(self.history) if visit[1].poses)
         constraints = dict(stated)
         for column, landmark in enumerate(reconstruction.landmarks):
-            if reconstruction.is_closed and landmark not in reconstruction.stated:
+            if reconstruction.has_only_stated and landmark not in reconstruction.stated:
                 constraints[column] = None
         predicted = [track.predict(self.scan.day) for track in tracks]
         days = (self.scan.day - last.day).days

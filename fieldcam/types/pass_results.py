@@ -129,8 +129,8 @@ class PassResult:
             outline = replace(outline, diameter_mm=fruit.diameter_mm, sd_mm=fruit.sd_mm)
         # As with stereo, the range is that of the visible surface.
         center_mm = view.place.apply(fruit.center_mm)
-        bulge_mm = SURFACE_FRACTION * (outline.diameter_mm or TYPICAL_DIAMETER_MM) / 2
-        x, y, z = (center_mm * (1 - bulge_mm / center_mm[2])).tolist()
+        offset_mm = SURFACE_FRACTION * (outline.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+        x, y, z = (center_mm * (1 - offset_mm / center_mm[2])).tolist()
         return replace(outline, range_mm=z, centroid_mm=(x, y, z))
 
     def correct_tag_size(self, tag_size_mm: float) -> Self:
