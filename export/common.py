@@ -1,19 +1,21 @@
-"""Helpers shared by the commands that train or import custom weights.
+"""Helpers shared by the commands that train, import or evaluate networks.
 
-They cover error reporting, output files and the held-out split on which a fine-tuned network is
-measured.
+They cover error reporting, worker processes, output files and the held-out split on which a
+fine-tuned network is measured.
 """
 
 import signal
 import sys
 import zlib
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from tempfile import gettempdir
 from typing import Any, TypeVar
 from warnings import catch_warnings, simplefilter
 
 from export.convert.manifest import encode_json
+from fieldcam._util import system
 from fieldcam._util.atomic import to_storage_error, write_durably
 from fieldcam._util.text import format_optional, format_table
 from fieldcam.errors import ExitCode, FieldcamError, InputError
@@ -47,6 +49,17 @@ def run_command(command: Callable[[], None]) -> int:
 def _report_error(error: FieldcamError) -> int:
     sys.stderr.write(f"{error}\n")
     return error.exit_code
+
+
+def open_process_pool(processes: int) -> ProcessPoolExecutor:
+    """Return a pool for long jobs, which Ctrl+C stops at once."""
+    return ProcessPoolExecutor(processes, initializer=_prepare_worker)
+
+
+def _prepare_worker() -> None:
+    # After a KeyboardInterrupt, a worker would start the next job, and the pool would wait for it.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    system.reuse_large_buffers()
 
 
 def install_network(built: Path, out: Path, metadata: Mapping[str, Any]) -> Path:

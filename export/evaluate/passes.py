@@ -3,10 +3,10 @@
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from functools import cache, partial
 from typing import Annotated
 
+from export.common import open_process_pool
 from export.data.render_sweeps import MAX_CLUSTERS
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
@@ -123,7 +123,7 @@ def evaluate_passes(
         blocks[camera] = walk_block(daylight_seed, camera, clusters, processes)
     pooled = []
     for camera, walks in blocks.items():
-        with ProcessPoolExecutor(processes) as pool:
+        with open_process_pool(processes) as pool:
             outcomes = list(pool.map(check_by_all, walks))
         print(f"Seed {walks[0].block.seed}, {camera}:")
         print(format_loops([loop for walk in walks for loop in walk.load_loops()]))

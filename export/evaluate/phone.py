@@ -1,11 +1,11 @@
 """Import a phone's rendered clips as one block, and score its sizes, rates and crop load."""
 
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from export.common import open_process_pool
 from export.data.render_phone import (
     get_clip_path,
     get_start,
@@ -110,7 +110,7 @@ def evaluate_phone(
         raise InputError("--clusters must be at least 3, so that one is in wind.")
     folder = cache / str(seed)
     block = plan_phone_block(seed)
-    with ProcessPoolExecutor(processes) as pool:
+    with open_process_pool(processes) as pool:
         list(pool.map(partial(render_clips, folder, block), range(clusters)))
     paths = [get_clip_path(folder, index, day) for day in DAYS for index in range(clusters)]
     request = ImportRequest(tuple(paths), folder / "data", BLOCK, True, tag_size_mm=TAG_SIZE_MM)

@@ -2,12 +2,12 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from itertools import repeat
 from pathlib import Path
 from statistics import mean
 
+from export.common import open_process_pool
 from export.evaluate.paper.clusters import NamedCluster
 from export.evaluate.paper.page import render_evaluation_page
 from export.evaluate.paper.scores import NO_FATES, Evaluation, TrackingScore, aapd, score_results
@@ -242,7 +242,7 @@ def evaluate_study(
         report: Write an HTML report.
     """
     capture_study(sets, clusters, processes)
-    with ProcessPoolExecutor(processes) as pool:
+    with open_process_pool(processes) as pool:
         found = pool.map(evaluate, STUDY[:sets], repeat(clusters))
         results = list(found)
     print("\n".join([*format_forecast_table(results), "", *format_sizing_table(results)]))

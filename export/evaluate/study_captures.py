@@ -4,7 +4,6 @@ import gzip
 import json
 import sys
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import date, timedelta
 from functools import cache
@@ -12,6 +11,7 @@ from pathlib import Path
 
 import cv2
 
+from export.common import open_process_pool
 from export.simulator import BlockPlan, SimulatedCapture, Variety, render_capture
 from export.simulator.cameras import PASS_YAWS_DEG
 from export.simulator.capture import SHARP_MM, Stance
@@ -144,7 +144,7 @@ def capture_study(sets: int, clusters: int, processes: int) -> None:
     """
     wanted = (Job(study_set, cluster) for cluster in range(clusters) for study_set in STUDY[:sets])
     missing = [job for job in wanted if not job.path.exists()]
-    with ProcessPoolExecutor(processes) as pool:
+    with open_process_pool(processes) as pool:
         for done, _ in enumerate(pool.map(run_job, missing), start=1):
             print(f"\r{done} of {len(missing)}", end="", file=sys.stderr, flush=True)
     print(file=sys.stderr)

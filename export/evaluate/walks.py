@@ -3,20 +3,19 @@
 import shutil
 import sys
 from collections.abc import Callable
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
 import msgspec
 
+from export.common import open_process_pool
 from export.data.render_sweeps import DAYS, ViewTruth, describe_view, is_windy, plan_block
 from export.evaluate.pass_scores import PassedCluster
 from export.evaluate.study_captures import get_cache_name, load_pipeline, to_study_date
 from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.hand_held import HandHeldCamera
-from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import InputError
@@ -145,7 +144,7 @@ def walk_block(seed: int, camera: CameraPreset, clusters: int, processes: int) -
     block = plan_block(seed, camera)
     folder = FOLDER.resolve() / get_cache_name() / f"{camera}-{seed}"
     walks = [ClusterWalk(block, index, folder / f"{index:02d}") for index in range(clusters)]
-    with ProcessPoolExecutor(processes, initializer=system.reuse_large_buffers) as pool:
+    with open_process_pool(processes) as pool:
         for done, _ in enumerate(pool.map(ClusterWalk.run, walks), 1):
             print(f"Walked cluster {done} of {clusters}.", file=sys.stderr)
     return walks
