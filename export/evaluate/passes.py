@@ -107,7 +107,8 @@ def evaluate_passes(
     false positives that the simulated blocks use.
 
     Each cluster's data folder is kept for this version, so an interrupted run resumes, and a change
-    to the tracker is judged without rendering.
+    to the tracker is judged without rendering. After a change to the capture, the analysis or the
+    simulator, delete `export/.cache/passes`.
 
     Args:
         seed: The seed of a block for the flash rig. The app was tuned on 101, 721, 722, 1091 and

@@ -17,6 +17,7 @@ from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.hand_held import HandHeldCamera
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import InputError
 from fieldcam.season.queries.calibration import store_fixed_calibration
@@ -87,10 +88,13 @@ class ClusterWalk:
     index: int
     folder: Path
 
+    @property
+    def is_done(self) -> bool:
+        """Whether both visits were walked, and their data folder is still there."""
+        return (self.folder / "loops.json").exists() and (self.folder / "data").exists()
+
     def run(self) -> None:
-        """Walk both visits unless that is done. An interrupted cluster is started again."""
-        if (self.folder / "loops.json").exists():
-            return
+        """Walk both visits, in place of whatever the folder has."""
         shutil.rmtree(self.folder, ignore_errors=True)
         loops = []
         with open_store(self.folder / "data", DataKind.SIMULATED) as store:
@@ -144,7 +148,10 @@ def walk_block(seed: int, camera: CameraPreset, clusters: int, processes: int) -
     block = plan_block(seed, camera)
     folder = FOLDER.resolve() / get_cache_name() / f"{camera}-{seed}"
     walks = [ClusterWalk(block, index, folder / f"{index:02d}") for index in range(clusters)]
+    missing = [walk for walk in walks if not walk.is_done]
+    if reused := clusters - len(missing):
+        print(f"Reusing {format_count(reused, 'cluster')} from {folder}.", file=sys.stderr)
     with open_process_pool(processes) as pool:
-        for done, _ in enumerate(pool.map(ClusterWalk.run, walks), 1):
-            print(f"Walked cluster {done} of {clusters}.", file=sys.stderr)
+        for done, _ in enumerate(pool.map(ClusterWalk.run, missing), reused + 1):
+            print(f"Walked {done} of {format_count(clusters, 'cluster')}.", file=sys.stderr)
     return walks

@@ -1,12 +1,15 @@
 """The camera in a simulated hand, and the app's walk with it."""
 
+import shutil
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
-from export.data.render_sweeps import plan_block
+from export.data.render_sweeps import DAYS, plan_block
 from export.evaluate import walks
 from export.evaluate.operators import Operator
 from export.evaluate.pass_scores import score_cluster
@@ -75,10 +78,24 @@ def test_cluster_gets_two_attempts_and_stays_in_the_truth(
     monkeypatch.setattr(walks, "circle", lambda *given: Loop(given[-1], next(outcomes), {}))
     walk = ClusterWalk(plan_block(1091, CameraPreset.FLASH_RIG), 0, tmp_path / "00")
     walk.run()
-    walk.run()  # It has no outcome left, and needs none.
     assert [loop.attempt for loop in walk.load_loops()] == [0, 1, 0]
     assert format_loops(walk.load_loops()).startswith("1 of 2 loops")
     cluster = check_by_all(walk)[Operator.ATTENTIVE]
     stayed = score_cluster(cluster)["stayed"]
     assert stayed > 0
     assert f"- lost: no usable view on one day: {2 * stayed:.0f}" in format_report([cluster] * 2)
+
+
+def test_only_clusters_without_their_data_are_walked_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(walks, "FOLDER", tmp_path)
+    monkeypatch.setattr(walks, "open_process_pool", ThreadPoolExecutor)
+    circle = Mock(return_value=Loop(0, [PassEnded(8, 9, True)], {}))
+    monkeypatch.setattr(walks, "circle", circle)
+    _, freed = walks.walk_block(1091, CameraPreset.FLASH_RIG, clusters=2, processes=1)
+    shutil.rmtree(freed.folder / "data")
+    circle.reset_mock()
+    walks.walk_block(1091, CameraPreset.FLASH_RIG, clusters=2, processes=1)
+    assert circle.call_count == len(DAYS)
+    assert len(freed.load_cluster().scans) == len(DAYS)
