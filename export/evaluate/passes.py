@@ -21,6 +21,7 @@ from export.evaluate.pass_scores import (
 from export.evaluate.walks import ClusterWalk, Loop, walk_block
 from export.simulator.cameras import CameraPreset
 from fieldcam._util.command_line import Count, PositiveCount, parse_count, parse_with
+from fieldcam._util.text import format_count
 
 ClusterCount = Annotated[int, parse_with(partial(parse_count, least=1, most=MAX_CLUSTERS), "N")]
 OPERATOR_FIGURES = (
@@ -73,11 +74,13 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     """Yield the lines of a Markdown report of the figures, the errors and the forecast."""
     counts = list(map(score_cluster, clusters))
     totals = {key: sum(each.get(key, 0) for each in counts) for key in sorted(set().union(*counts))}
-    yield f"{len(clusters)} clusters, in which {totals['stayed']:.0f} fruitlets stay on the tree.\n"
+    stayed = format_count(round(totals["stayed"]), "fruitlet")
+    yield f"In {format_count(len(clusters), 'cluster')}, {stayed} stayed on the tree.\n"
     yield "| figure | value | 90% interval |\n| --- | ---: | ---: |"
     for name, (value, low, high) in compute_figures(counts).items():
         digits = 1 if name.endswith("pct") else 3
-        yield f"| {name} | {value:.{digits}f} | {low:.{digits}f} to {high:.{digits}f} |"
+        if not math.isnan(value):
+            yield f"| {name} | {value:.{digits}f} | {low:.{digits}f} to {high:.{digits}f} |"
     yield f"| wrongly_fallen | {totals.get('wrongly_fallen', 0):.0f} | |"
     yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:]))} | |"
     trials = rate_other_clusters(clusters)

@@ -83,7 +83,9 @@ def test_cluster_gets_two_attempts_and_stays_in_the_truth(
     cluster = check_by_all(walk)[Operator.ATTENTIVE]
     stayed = score_cluster(cluster)["stayed"]
     assert stayed > 0
-    assert f"- lost: no usable view on one day: {2 * stayed:.0f}" in format_report([cluster] * 2)
+    report = list(format_report([cluster] * 2))
+    assert f"- lost: no usable view on one day: {2 * stayed:.0f}" in report
+    assert not any("| nan |" in line for line in report)
 
 
 def test_only_clusters_without_their_data_are_walked_again(
