@@ -7,6 +7,7 @@ from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.tui.text.check import format_tally
 from fieldcam.ui.tui.text.walk import Band, build_band
 from fieldcam.ui.tui.widgets.sketch import (
     LiveSketch,
@@ -67,6 +68,10 @@ class WalkView:
         if state.tag_id is None:
             return False
         return state.season.get_scan(state.tag_id, state.day).is_analyzing
+
+    def format_tally(self, has_dots: bool = False) -> str:
+        """Format how many of the current scan's fruitlets have a size."""
+        return format_tally(self.state.fruitlets, has_dots, self.awaits_views)
 
     @property
     def can_check(self) -> bool:

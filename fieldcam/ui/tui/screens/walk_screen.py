@@ -26,7 +26,6 @@ from fieldcam.ui.tui.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu, ma
 from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CHECK_GROUP, CheckingPage
 from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.check import format_tally
 from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
@@ -273,7 +272,7 @@ class WalkScreen(RoutePage, CheckingPage):
         self._update_check(view, is_frame)
         self._report_change()
         band = view.band
-        tally = format_tally(state.fruitlets, self.size.width >= 100, view.awaits_views)
+        tally = view.format_tally(has_dots=self.size.width >= 100)
         check = self.check_view
         if check is not None and check.band is not None and band.tone is not Tone.BAD:
             self.query_one(BandPanel).show(check.band, check.tally)

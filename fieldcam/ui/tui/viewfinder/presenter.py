@@ -34,7 +34,6 @@ from fieldcam.ui.tui.screens.base import FullScreen, format_place
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text import walk as text
-from fieldcam.ui.tui.text.check import format_tally
 from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.walk_view import WalkView
@@ -454,7 +453,7 @@ class WalkPresenter(PagePresenter):
         listed = view.state.fruitlets
         return replace(
             _show_band(view.band),
-            tally=format_tally(listed, awaits_views=view.awaits_views),
+            tally=view.format_tally(),
             is_live=view.live is not None,
             gauge=view.gauge,
             directions=view.directions,
