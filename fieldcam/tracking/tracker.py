@@ -475,8 +475,10 @@ class _Tracker:
             self._fill_hidden_rows(statements)
             members = frozenset({*statements.rows, *statements.entries})
             self.reconstruction = replace(by_views, stated=members, has_only_stated=True)
-        matches_stated = scan.checked.confirmation is not None or self._is_called_same(statements)
-        membership = (self.reconstruction if matches_stated else by_views).membership
+        # An edit alone does not say which cluster this is, so until a person has confirmed the
+        # list or its link to the last visit, the views decide which landmarks can be matched.
+        is_identified = scan.checked.confirmation is not None or self._is_called_same(statements)
+        membership = (self.reconstruction if is_identified else by_views).membership
         membership = membership | dict.fromkeys(statements.entries, 1.0)
         matched, fits = self._match_tracks(statements, membership)
 
