@@ -51,8 +51,8 @@ def _report_error(error: FieldcamError) -> int:
     return error.exit_code
 
 
-def open_process_pool(processes: int) -> ProcessPoolExecutor:
-    """Return a pool for long jobs, which Ctrl+C stops at once."""
+def open_process_pool(processes: int | None) -> ProcessPoolExecutor:
+    """Return a pool for long jobs, which Ctrl+C stops at once. None means one for each core."""
     return ProcessPoolExecutor(processes, initializer=_prepare_worker)
 
 

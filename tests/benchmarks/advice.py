@@ -10,7 +10,6 @@ import argparse
 import math
 import sys
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import astuple, dataclass
 from functools import partial
 from itertools import product
@@ -21,6 +20,7 @@ from tempfile import TemporaryDirectory
 import numpy as np
 from support.factories.messy_blocks import BLOOM_CLUSTERS, Problem, simulate_block
 
+from export.common import open_process_pool
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import compute_growth_report
@@ -72,7 +72,7 @@ def format_table(options: argparse.Namespace) -> Iterator[str]:
     yield "| Sizes | Blocks | Advice given | Wrong | Asked | No crop | Coverage | Of trees | Bias |"
     yield "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |"
     seeds, rows = range(options.seed, options.seed + 2 * options.blocks, 2), []
-    with ProcessPoolExecutor(options.processes) as pool:
+    with open_process_pool(options.processes) as pool:
         for source, problem in product(options.sizes, options.problems):
             trials = pool.map(partial(run_trial, source, problem, options.clusters), seeds)
             rows.append(np.nanmean([astuple(each) for each in trials], axis=0).tolist())

@@ -15,7 +15,6 @@ import argparse
 import sys
 from collections import Counter
 from collections.abc import Collection
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import astuple, dataclass, replace
 from functools import partial
 
@@ -30,6 +29,7 @@ from support.factories.list_errors import (
 )
 from support.factories.messy_blocks import BLOOM_CLUSTERS, compute_true_crop
 
+from export.common import open_process_pool
 from export.simulator.plan import BlockPlan, Variety
 from fieldcam.growth.assumptions import Question
 from fieldcam.growth.crop import CropPlan
@@ -211,7 +211,7 @@ def main() -> None:
         "| --- | ---: | ---: | ---: | ---: | ---: | ---: |\n"
     )
     seeds = range(options.seed, options.seed + options.blocks)
-    with ProcessPoolExecutor(options.processes) as pool:
+    with open_process_pool(options.processes) as pool:
         for name in options.cases:
             both = zip(*pool.map(partial(run_trials, CASES[name]), seeds), strict=True)
             for counts, trials in zip((0, CLUSTERS_TO_COUNT), both, strict=True):

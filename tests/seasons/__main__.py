@@ -5,8 +5,8 @@ import re
 import sys
 import traceback
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor
 
+from export.common import open_process_pool
 from seasons.orchard import TrackerError
 from seasons.simulation import SeasonResult, check_season
 
@@ -53,7 +53,7 @@ def main() -> int:
     options = parser.parse_args()
     failed = []
     results = []
-    with ProcessPoolExecutor(options.processes) as pool:
+    with open_process_pool(options.processes) as pool:
         outcomes = pool.map(run_seed, options.seeds)
         for seed, (result, failure) in zip(options.seeds, outcomes, strict=True):
             if result is None:
