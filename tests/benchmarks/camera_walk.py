@@ -31,7 +31,7 @@ from support.terminals import Terminal
 
 from benchmarks import logged_walk
 from benchmarks.checkouts import Checkout, run_by_turns
-from benchmarks.demo_walk import list_times_s, read_log, read_terminal
+from benchmarks.demo_walk import is_analysis_worker, list_times_s, read_log, read_terminal
 from benchmarks.figures import Figure, Outcome, Run, compare_runs
 from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
 from fieldcam.types.aiming import PREVIEW_INTERVAL_S
@@ -166,8 +166,8 @@ class Operator:
         for process in (app, *app.children(recursive=True)):
             with suppress(psutil.NoSuchProcess):
                 times = process.cpu_times()
-                is_worker = "fieldcam.worker.main" in process.cmdline()
-                cpu_s[WORKER_CPU if is_worker else APP_CPU] += times.user + times.system
+                figure = WORKER_CPU if is_analysis_worker(process) else APP_CPU
+                cpu_s[figure] += times.user + times.system
         return cpu_s
 
     def is_listed(self) -> bool:

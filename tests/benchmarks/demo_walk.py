@@ -51,6 +51,10 @@ def list_times_s(log: Log, kind: str) -> list[float]:
     return sorted(event["at_s"] for event in log if event["kind"] == kind)
 
 
+def is_analysis_worker(process: psutil.Process) -> bool:
+    return "fieldcam.worker.main" in process.cmdline()
+
+
 def time_pair(checkout: Checkout) -> Run:
     """Time `fieldcam.size` on a frame of the recording."""
     frame = ROOT / "fieldcam/vision/sample_pair.jpg"

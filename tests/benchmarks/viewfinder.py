@@ -1,7 +1,8 @@
 """Measure the viewfinder on the demo's walk, with a small client in place of a browser.
 
 The demo runs with and without a client by turns, in a terminal without graphics. There, every
-picture is extra work.
+picture is extra work. A shared machine's speed can change by half between two runs, so their CPU
+times are divided by those of the analysis, which gets the same photos in both.
 """
 
 import asyncio
@@ -17,10 +18,11 @@ from tempfile import TemporaryDirectory
 from time import monotonic
 
 import numpy as np
+import psutil
 from support.terminals import Terminal
 
 from benchmarks.checkouts import CURRENT
-from benchmarks.demo_walk import PATIENCE_S, Log, read_log, read_terminal
+from benchmarks.demo_walk import PATIENCE_S, Log, is_analysis_worker, read_log, read_terminal
 from benchmarks.figures import Figure, Run
 from benchmarks.workloads import log_events
 from fieldcam.ui.demo.app import DemoApp, DemoRun, run_demo
@@ -81,26 +83,37 @@ async def watch_page(link: str) -> Log:
     return updates
 
 
-def wait_for_forecast(terminal: Terminal) -> None:
+def wait_for_forecast(terminal: Terminal) -> float:
+    """Quit the demo at its forecast, and return the CPU seconds of both visits' analysis."""
     end_s = monotonic() + PATIENCE_S
     tail = ""
+    checked_s = 0.0
+    workers_cpu_s: dict[int, float] = {}
     while "Crop load" not in tail:
         assert monotonic() < end_s, "The demo has stalled."
         tail = tail[-20:] + read_terminal(terminal).decode(errors="replace")
+        if monotonic() - checked_s < 1:  # A worker is idle for longer than this before it ends.
+            continue
+        checked_s = monotonic()
+        for child in psutil.Process(terminal.pid).children():
+            with suppress(psutil.NoSuchProcess):
+                if is_analysis_worker(child):
+                    times = child.cpu_times()
+                    workers_cpu_s[child.pid] = times.user + times.system
     terminal.press("\x11")
     assert terminal.ended() == 0
+    return sum(workers_cpu_s.values())
 
 
-async def watch_demo(terminal: Terminal) -> Log:
+async def watch_demo(terminal: Terminal) -> tuple[Log, float]:
     terminal.wait_for("\n")
     (link, *_) = re.findall(r"http://\S+", terminal.seen)
     ending = asyncio.to_thread(wait_for_forecast, terminal)
-    updates, _ = await asyncio.gather(watch_page(link), ending)
-    return updates
+    return await asyncio.gather(watch_page(link), ending)
 
 
 def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
-    """Return the CPU seconds of the app with its subprocesses, its log, and the client's log."""
+    """Return all CPU time as a multiple of the analysis's, the app's log, and the client's log."""
     before = os.times()
     updates: Log = []
     with TemporaryDirectory() as folder:
@@ -108,13 +121,14 @@ def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
         command += ["--served"] * has_client
         with CURRENT.start_in_terminal(*command) as terminal:
             if has_client:
-                updates = asyncio.run(watch_demo(terminal))
+                updates, analysis_s = asyncio.run(watch_demo(terminal))
             else:
-                wait_for_forecast(terminal)
+                analysis_s = wait_for_forecast(terminal)
         log = read_log(Path(folder))
     after = os.times()
     user_s = after.children_user - before.children_user
-    return user_s + after.children_system - before.children_system, log, updates
+    system_s = after.children_system - before.children_system
+    return (user_s + system_s) / analysis_s, log, updates
 
 
 def compute_figures(log: Log, updates: Log) -> dict[Figure, float]:
@@ -147,9 +161,9 @@ def compute_figures(log: Log, updates: Log) -> dict[Figure, float]:
 
 def measure_page() -> Run:
     """Walk the demo once without and once with a client."""
-    alone_s, _, _ = walk_demo(has_client=False)
-    watched_s, log, updates = walk_demo(has_client=True)
-    return compute_figures(log, updates) | {CPU: watched_s / alone_s}
+    alone, _, _ = walk_demo(has_client=False)
+    watched, log, updates = walk_demo(has_client=True)
+    return compute_figures(log, updates) | {CPU: watched / alone}
 
 
 if __name__ == "__main__":
