@@ -7,7 +7,7 @@ in seven seconds whatever the app does, turns away, and waits for the list. This
 import math
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
@@ -19,7 +19,6 @@ from time import monotonic, process_time, thread_time
 
 import cv2
 import numpy as np
-import psutil
 from support.emulated_camera.bus import UsbBus
 from support.emulated_camera.plugged_bus import PluggedBus
 from support.emulated_camera.scenes import mosaic
@@ -31,7 +30,7 @@ from support.terminals import Terminal
 
 from benchmarks import logged_walk
 from benchmarks.checkouts import Checkout, run_by_turns
-from benchmarks.demo_walk import is_analysis_worker, list_times_s, read_log, read_terminal
+from benchmarks.demo_walk import CpuMeter, list_times_s, read_log, read_terminal
 from benchmarks.figures import Figure, Outcome, Run, compare_runs
 from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
 from fieldcam.types.aiming import PREVIEW_INTERVAL_S
@@ -134,6 +133,7 @@ class Operator:
     terminal: Terminal
     folder: Path
     hand: Hand
+    cpu_meter: CpuMeter
 
     def count(self, kind: str) -> int:
         return (self.folder / "log").read_text().count(f'"{kind}"')
@@ -161,14 +161,9 @@ class Operator:
 
     def measure_cpu_s(self) -> dict[Figure, float]:
         """Return the CPU times so far. The emulator is this process's other threads."""
-        cpu_s = {WORKER_CPU: 0.0, APP_CPU: 0.0, EMULATOR_CPU: process_time() - thread_time()}
-        app = psutil.Process(self.terminal.pid)
-        for process in (app, *app.children(recursive=True)):
-            with suppress(psutil.NoSuchProcess):
-                times = process.cpu_times()
-                figure = WORKER_CPU if is_analysis_worker(process) else APP_CPU
-                cpu_s[figure] += times.user + times.system
-        return cpu_s
+        analysis_s, others_s = self.cpu_meter.read_s()
+        emulator_s = process_time() - thread_time()
+        return {WORKER_CPU: analysis_s, APP_CPU: others_s, EMULATOR_CPU: emulator_s}
 
     def is_listed(self) -> bool:
         """Return whether every pass has ended, and every view has its result."""
@@ -229,7 +224,7 @@ def walk_visit(driver: Driver, checkout: Checkout, folder: Path, index: int) -> 
         attach_camera(driver, VISITS[index].video, hand) as variables,
         checkout.start_in_terminal(*command, variables=variables) as terminal,
     ):
-        operator = Operator(terminal, folder, hand)
+        operator = Operator(terminal, folder, hand, CpuMeter(terminal.pid))
         for kind in ("READY", "Analyzed"):
             assert operator.watch(monotonic() + PATIENCE_S, partial(operator.count, kind)), kind
         operator.watch(monotonic() + 1)

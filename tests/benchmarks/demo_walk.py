@@ -51,8 +51,24 @@ def list_times_s(log: Log, kind: str) -> list[float]:
     return sorted(event["at_s"] for event in log if event["kind"] == kind)
 
 
-def is_analysis_worker(process: psutil.Process) -> bool:
-    return "fieldcam.worker.main" in process.cmdline()
+class CpuMeter:
+    """The CPU times of an app's processes. One that has ended keeps its last reading."""
+
+    def __init__(self, pid: int) -> None:
+        self._app = psutil.Process(pid)
+        self._cpu_s: dict[int, float] = {}
+        self._worker_pids: set[int] = set()
+
+    def read_s(self) -> tuple[float, float]:
+        """Return the CPU time so far of the analysis workers, and that of the other processes."""
+        for process in (self._app, *self._app.children(recursive=True)):
+            with suppress(psutil.NoSuchProcess):
+                times = process.cpu_times()
+                self._cpu_s[process.pid] = times.user + times.system
+                if "fieldcam.worker.main" in process.cmdline():
+                    self._worker_pids.add(process.pid)
+        analysis_s = sum(self._cpu_s[pid] for pid in self._worker_pids)
+        return analysis_s, sum(self._cpu_s.values()) - analysis_s
 
 
 def time_pair(checkout: Checkout) -> Run:

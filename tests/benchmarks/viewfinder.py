@@ -18,14 +18,13 @@ from tempfile import TemporaryDirectory
 from time import monotonic
 
 import numpy as np
-import psutil
 from support.terminals import Terminal
 
 from benchmarks.checkouts import CURRENT
-from benchmarks.demo_walk import PATIENCE_S, Log, is_analysis_worker, read_log, read_terminal
+from benchmarks.demo_walk import PATIENCE_S, CpuMeter, Log, read_log, read_terminal
 from benchmarks.figures import Figure, Run
 from benchmarks.workloads import log_events
-from fieldcam.ui.demo.app import DemoApp, DemoRun, run_demo
+from fieldcam.ui.demo.app import HOLD_S, DemoApp, DemoRun, run_demo
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 
@@ -88,21 +87,18 @@ def wait_for_forecast(terminal: Terminal) -> float:
     end_s = monotonic() + PATIENCE_S
     tail = ""
     checked_s = 0.0
-    workers_cpu_s: dict[int, float] = {}
+    cpu_meter = CpuMeter(terminal.pid)
     while "Crop load" not in tail:
         assert monotonic() < end_s, "The demo has stalled."
         tail = tail[-20:] + read_terminal(terminal).decode(errors="replace")
-        if monotonic() - checked_s < 1:  # A worker is idle for longer than this before it ends.
-            continue
-        checked_s = monotonic()
-        for child in psutil.Process(terminal.pid).children():
-            with suppress(psutil.NoSuchProcess):
-                if is_analysis_worker(child):
-                    times = child.cpu_times()
-                    workers_cpu_s[child.pid] = times.user + times.system
+        # The demo holds each list for `HOLD_S`, so a worker is read again after its last view.
+        if monotonic() - checked_s > HOLD_S / 2:
+            checked_s = monotonic()
+            cpu_meter.read_s()
+    analysis_s, _ = cpu_meter.read_s()
     terminal.press("\x11")
     assert terminal.ended() == 0
-    return sum(workers_cpu_s.values())
+    return analysis_s
 
 
 async def watch_demo(terminal: Terminal) -> tuple[Log, float]:
