@@ -13,6 +13,7 @@ import re
 import sys
 from bisect import bisect
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic
@@ -33,6 +34,18 @@ SURPLUS = Figure("frames that the page got beyond those shown", "", limit=0)
 LATENCY = Figure("change of the band to the page, 95th percentile", "ms", limit=200)
 DATA = Figure("data during the largest loop", "Mbit/s", limit=4)
 CPU = Figure("CPU time with a client against without", "", limit=1.1)
+RAW_CPU = Figure("the same without the correction for the machine's speed", "")
+"""The correction also hides any slowdown of the analysis that the client causes."""
+
+
+@dataclass(frozen=True, slots=True)
+class WalkedDemo:
+    """The measurements of one run of the demo."""
+
+    total_cpu_s: float
+    analysis_cpu_s: float
+    app_log: Log
+    client_log: Log
 
 
 def run_logged_demo(folder: Path, is_served: bool) -> None:
@@ -108,8 +121,8 @@ async def watch_demo(terminal: Terminal) -> tuple[Log, float]:
     return await asyncio.gather(watch_page(link), ending)
 
 
-def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
-    """Return all CPU time as a multiple of the analysis's, the app's log, and the client's log."""
+def walk_demo(has_client: bool) -> WalkedDemo:
+    """Run the demo up to its forecast, with or without a client on the viewfinder."""
     before = os.times()
     updates: Log = []
     with TemporaryDirectory() as folder:
@@ -124,7 +137,7 @@ def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
     after = os.times()
     user_s = after.children_user - before.children_user
     system_s = after.children_system - before.children_system
-    return (user_s + system_s) / analysis_s, log, updates
+    return WalkedDemo(user_s + system_s, analysis_s, log, updates)
 
 
 def compute_figures(log: Log, updates: Log) -> dict[Figure, float]:
@@ -157,9 +170,12 @@ def compute_figures(log: Log, updates: Log) -> dict[Figure, float]:
 
 def measure_page() -> Run:
     """Walk the demo once without and once with a client."""
-    alone, _, _ = walk_demo(has_client=False)
-    watched, log, updates = walk_demo(has_client=True)
-    return compute_figures(log, updates) | {CPU: watched / alone}
+    alone = walk_demo(has_client=False)
+    watched = walk_demo(has_client=True)
+    raw_ratio = watched.total_cpu_s / alone.total_cpu_s
+    slowdown = watched.analysis_cpu_s / alone.analysis_cpu_s
+    figures = compute_figures(watched.app_log, watched.client_log)
+    return figures | {CPU: raw_ratio / slowdown, RAW_CPU: raw_ratio}
 
 
 if __name__ == "__main__":
