@@ -158,7 +158,7 @@ def remove(visit: OpenVisit, pick: Pick) -> str:
     check_unlocked(season.load_list(pick.tag_id, pick.day))
     if not can_remove(row):
         raise CommandRefusedError(f"Fruitlet {row.number} is not on this visit's list.")
-    retracted = _retract_entry(visit, pick.tag_id, pick.day, row)
+    retracted = plan_retraction(visit, pick.tag_id, pick.day, row)
     message = f"Removed number {row.number}."
     editable = open_list(visit, pick.tag_id, pick.day)
     if not (row.refs or editable.scan.is_touched):  # Only calipers had listed it.
@@ -168,12 +168,14 @@ def remove(visit: OpenVisit, pick: Pick) -> str:
     return message + store_list(visit, pick.tag_id, editable.exclude(row), summary, *retracted)
 
 
-def _retract_entry(
+def plan_retraction(
     visit: OpenVisit, tag_id: int, day: date, row: ListedFruitlet | None
 ) -> list[events.Retracted]:
+    """Return the event that takes back a row's caliper size, answer or match, if it has one."""
     if row is None or row.entry_number is None:
         return []
-    return [events.Retracted(visit.get_id_on(day), tag_id, number=row.entry_number)]
+    views = visit.now.season.load_list(tag_id, day).used
+    return [events.Retracted(visit.get_id_on(day), tag_id, number=row.entry_number, views=views)]
 
 
 def add_outline(visit: OpenVisit, outline: Outline, pick: Pick | None = None) -> str:
@@ -220,7 +222,7 @@ def add_hidden(visit: OpenVisit, shown: ShownList, number: int | None = None) ->
     if number is not None and (row is None or row.is_present):
         raise CommandRefusedError(f"Fruitlet {number} is not missing.")
     number = number or editable.listed.next_number
-    retracted = _retract_entry(visit, shown.tag_id, shown.day, row)
+    retracted = plan_retraction(visit, shown.tag_id, shown.day, row)
     edited = editable.add_hidden(row)
     effects = store_list(visit, shown.tag_id, edited, f"fruitlet {number} hidden", *retracted)
     reopened = shown.tag_id if shown.day == visit.now.day else None

@@ -11,7 +11,14 @@ from datetime import date
 from msgspec.structs import replace
 
 from fieldcam.season.commands import check_diameter
-from fieldcam.season.commands.checks import Pick, find_row, open_list, plan_list, store_list
+from fieldcam.season.commands.checks import (
+    Pick,
+    find_row,
+    open_list,
+    plan_list,
+    plan_retraction,
+    store_list,
+)
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.scan_progress import check_unlocked
 from fieldcam.season.commands.visit import OpenVisit
@@ -39,6 +46,7 @@ def plan_entry(visit: OpenVisit, event: events.RowEvent, day: date) -> list[even
 def _tie_to_row(visit: OpenVisit, event: events.RowEvent, day: date) -> events.RowEvent:
     season = visit.now.season
     listed = season.load_list(event.tag_id, day)
+    event = replace(event, views=listed.used)
     row = listed.find(event.number)
     if row is None or _is_only_by_hand(row):
         return replace(event, pixels=(), is_new=bool(listed.used or listed.numbers))
@@ -96,7 +104,8 @@ def mark_king(visit: OpenVisit, pick: Pick) -> str:
     if not row.marks:
         pixels = visit.now.season.locate_refs(row.earlier_refs + row.refs)
         scan = visit.get_id_on(pick.day), pick.tag_id
-        visit.store.append(events.KingChosen(*scan, number=row.number, pixels=pixels))
+        views = visit.now.season.load_list(pick.tag_id, pick.day).used
+        visit.store.append(events.KingChosen(*scan, number=row.number, pixels=pixels, views=views))
     return f"Fruitlet {row.number} was marked as the king fruit."
 
 
@@ -161,14 +170,15 @@ def _store_match(
     entries = season.get_scan(pick.tag_id, pick.day).entries
     number = listed.next_number if earlier is None else earlier.number
     pixels = season.locate_refs(row.refs if earlier is None else earlier.earlier_refs + row.refs)
-    matched = events.Matched(visit.get_id_on(pick.day), pick.tag_id, number=number)
+    scan = visit.get_id_on(pick.day), pick.tag_id
+    matched = events.Matched(*scan, number=number, views=listed.used)
 
     # An entry for the earlier fruitlet is about this fruit too, unless a photo shows another.
     is_unseen = earlier is not None and not earlier.refs
     owners = [row, earlier] if earlier and is_unseen and earlier.diameter_mm else [row]
     kept = [entries[owner.entry_number].event for owner in owners if owner.entry_number]
     value = size or next(iter(kept), matched)
-    entry = replace(value, number=number, pixels=pixels, is_new=earlier is None)
+    entry = replace(value, number=number, pixels=pixels, is_new=earlier is None, views=listed.used)
     if entry in kept:
         return
     stated = [entry] if size or isinstance(entry, events.Matched) else [matched, entry]
@@ -194,10 +204,9 @@ def _join_rows(visit: OpenVisit, pick: Pick, kept: ListedFruitlet, merged: Liste
     """Make one row of two, which gets any caliper size of the `merged` one. Return a message."""
     season = visit.now.season
     check_unlocked(season.load_list(pick.tag_id, pick.day))
-    stated: list[events.RowEvent] = []
+    stated: list[events.RowEvent] = [*plan_retraction(visit, pick.tag_id, pick.day, merged)]
     if merged.entry_number is not None:
         entry = season.get_scan(pick.tag_id, pick.day).entries[merged.entry_number].event
-        stated.append(events.Retracted(entry.visit, pick.tag_id, number=entry.number))
         if isinstance(entry, events.Added | events.Calipered):
             stated.append(_tie_to_row(visit, replace(entry, number=kept.number), pick.day))
     message = f"Fruitlet {merged.number} is now listed as fruitlet {kept.number}."

@@ -621,6 +621,8 @@ class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
     """The detections of the row that was shown, as in `RowEntry`. None before version 0.10.0."""
     is_new: bool = False
     """As in `RowEntry`."""
+    views: tuple[Id, ...] = ()
+    """The usable views of the list that was shown. Empty before version 0.10.0."""
 
 
 class RowEvent(FruitletEvent, frozen=True, kw_only=True):

@@ -340,7 +340,8 @@ def _find_void_entries(
     """Return the IDs of the entries that are void because their capture was withdrawn.
 
     These are the withdrawn captures themselves, the commands about them, and the statements about a
-    scan's fruit whose author had no other views of it. A finished caliper sheet stays.
+    fruitlet whose list had no other views. A statement that names no views rests on all those that
+    its author had. A finished caliper sheet stays.
     """
     void = set(withdrawn)
     if not void:
@@ -368,7 +369,8 @@ def _find_void_entries(
         elif isinstance(first, events.FruitletEvent) and first.visit in days:
             scan = first.tag_id, days[first.visit]
             if scan not in sheets:
-                about = [view.id for view in captures_of[scan] if entry.has_seen(view.entry)]
+                known = [view.id for view in captures_of[scan] if entry.has_seen(view.entry)]
+                about = first.views or known
         if about and withdrawn.keys() >= set(about):
             void.add(entry.id)
     return void

@@ -16,13 +16,14 @@ from support.exchange import send_all
 from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import apply, do, on, one_more
+from support.requests import Request, apply, do, on, one_more
 from support.scans import TAG_ID, add_views
 from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.counts import enter_count
-from fieldcam.season.commands.fruitlets import enter_size
+from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.visit import OpenVisit
@@ -173,6 +174,40 @@ def test_withdrawn_pass_leaves_no_trace(history: list[Attempt], added: Attempt, 
         for attempt in history[at:]:
             store_attempt(walk, attempt)
         assert after == read(walk)
+
+
+CORRECTIONS = {
+    "match": [on(1, match, 1)],
+    "size": [on(1, enter_size, 1, 11.0)],
+    "unfinished sheet": [do(enter_caliper, 11.0, 1)],
+    "king": [on(1, mark_king)],
+    "added": [one_more(9.0)],
+    "added and joined": [one_more(9.0), on(7, match, 1)],
+    "added and removed": [one_more(9.0), on(7, remove)],
+}
+
+
+@pytest.mark.parametrize("requests", CORRECTIONS.values(), ids=list(CORRECTIONS))
+@pytest.mark.parametrize("is_failure_first", [True, False])
+def test_corrections_are_withdrawn_only_with_the_pass_that_was_shown(
+    requests: list[Request], is_failure_first: bool
+) -> None:
+    scenes = ["other", "all"] if is_failure_first else ["all", "other"]
+    with revisit([]) as walk:
+        passes = {scene: store_attempt(walk, Attempt(scene)) for scene in scenes}
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        apply(visit, do(go_to, TAG_ID))
+        for request in requests:
+            apply(visit, request, is_approved=True)
+
+        has_corrections = {}
+        for scene, keys in passes.items():
+            withdrawal = events.PassExcluded(walk.block, keys, events.Exclusion.WITHDRAWN)
+            entry_id = walk.store.append(withdrawal)
+            scan = walk.season.get_scan(TAG_ID, visit.now.day)
+            has_corrections[scene] = bool(scan.facts.all(events.FruitletEvent))
+            walk.store.append(events.Undone(entry_id))
+    assert has_corrections == {"other": True, "all": False}
 
 
 @FEW_EXAMPLES
