@@ -77,6 +77,11 @@ def test_log_of_0_10_0_keeps_its_checked_lists() -> None:
     assert len(season.get_scan(12, date(2026, 5, 21)).checked.removed) == 1
 
 
+def test_log_of_0_10_0_keeps_the_views_of_its_match() -> None:
+    scan = read_seasons(FOLDER / "0.10.0.jsonl")[0].get_scan(11, date(2026, 5, 21))
+    assert scan.entries[2].event.views == (scan.captures[0].id,)
+
+
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
     lines = (line for path in LOGS for line in path.read_bytes().splitlines())
     found = {event["kind"] for line in lines for event in json.loads(line)["entry"]["events"]}

@@ -85,7 +85,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.PhotoNoted(one, HOSTILE),
         e.ListStored(first, 12, checked, "confirmed 1 fruitlet"),
         e.ListStored(later, 11, build_later_list(one, two), "confirmed 3 fruitlets"),
-        e.Matched(first, 11, number=2, pixels=((one, (190, 100)),)),
+        e.Matched(first, 11, number=2, pixels=((one, (190, 100)),), views=(one,)),
         e.PassRecorded(walk.block, (one, two), is_complete=True),
         e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
     ):
