@@ -36,6 +36,16 @@ def test_previews_need_not_outrun_the_walks_pace(interval_ms: int, has_passed: b
     assert outcome.has_passed is has_passed
 
 
+@pytest.mark.parametrize("base_s", [-0.4, 0.0])
+@pytest.mark.parametrize(("list_s", "has_passed"), [(-0.4, True), (0.1, False)])
+def test_list_before_the_end_of_the_loop_needs_no_ratio(
+    base_s: float, list_s: float, has_passed: bool
+) -> None:
+    outcome = Outcome(LIST, [list_s], [base_s])
+    assert outcome.has_passed is has_passed
+    assert "ratio" not in outcome.format_line()
+
+
 def test_fixed_limit_holds_whatever_the_base_does() -> None:
     growth = Figure("growth", "MB", limit=50)
     assert Outcome(growth, [50]).has_passed

@@ -38,7 +38,9 @@ class Outcome:
         """Whether the median is within the fixed limit, and within `max_ratio` of the base's."""
         limit = self.figure.limit
         if self.base_values:
-            limit = min(limit, self.max_ratio * median(self.base_values))
+            # A fast computer has the list before the hand stops, so that its delay is negative.
+            base = max(median(self.base_values), 0.0)
+            limit = min(limit, self.max_ratio * base)
         return median(self.values) <= limit
 
     def format_line(self) -> str:
@@ -48,7 +50,9 @@ class Outcome:
         parts = [f"{_format_median(self.values)} {figure.unit}".strip()]
         if self.base_values:
             parts.append(f"base {_format_median(self.base_values)}")
-            parts.append(f"ratio {value / median(self.base_values):.2f}")
+            base = median(self.base_values)
+            if base > 0:
+                parts.append(f"ratio {value / base:.2f}")
         if self.max_ratio not in (MAX_RATIO, math.inf):
             parts.append(f"limit of the ratio {self.max_ratio:g}")
         if figure.goal is not None:
