@@ -151,6 +151,11 @@ def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) 
         assert look(blurred, guide)[:2] == (Tone.BAD, "✗ RETAKE")
 
 
+def test_the_first_photo_of_a_pass_does_not_send_the_operator_on(tmp_path: Path) -> None:
+    pending = replace(AIM, shown=shown_with(tmp_path), fruitlets=FruitletList())
+    assert look(pending, Guide.HOLD) == look(AIM, Guide.HOLD)
+
+
 def test_a_pass_is_announced_while_the_last_cluster_is_still_shown(tmp_path: Path) -> None:
     route = ended(*[ScanState.MEASURED] * 4).route
     measured = replace(verdict(tmp_path, Status.ACCEPT), route=route)

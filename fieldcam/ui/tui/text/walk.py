@@ -199,9 +199,10 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
         return None
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
     is_flawed = state.fruitlets.next_step is NextStep.RETAKE and not state.fruitlets.is_interrupted
-    has_new_photo = state.shown is not None and not _is_dealt_with(state.shown)
+    shown = state.shown
+    has_new_verdict = shown is not None and shown.result is not None and not _is_dealt_with(shown)
     match cue.guide:
-        case Guide.HOLD | Guide.HOLD_FOR_VIEW if is_flawed and has_new_photo:
+        case Guide.HOLD | Guide.HOLD_FOR_VIEW if is_flawed and has_new_verdict:
             return None  # The flaw is what the operator needs to know.
         case Guide.CLOSER:
             return Band(
