@@ -293,7 +293,7 @@ def restore(visit: OpenVisit, shown: ShownList) -> str:
         raise CommandRefusedError(LIST_CHANGED)
     season = visit.now.season
     scan = season.get_scan(shown.tag_id, shown.day)
-    view_ids = (scan.replaced_list or scan.checked).views
+    view_ids = scan.replaced_views or scan.checked.views
     withdrawn = (season.withdrawn[key] for key in view_ids if key in season.withdrawn)
     exclusions = (stated for view in withdrawn for stated in view.facts.select(events.PassExcluded))
     for entry_id in dict.fromkeys(stated.entry.id for stated in exclusions):

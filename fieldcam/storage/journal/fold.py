@@ -40,7 +40,6 @@ from fieldcam.storage.journal.season import (
     Visit,
 )
 from fieldcam.types import EntryId, Setting, SprayRecord, Status
-from fieldcam.types.checked_lists import CheckedList
 
 RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
 """The kinds of event that can change a capture's current result."""
@@ -430,31 +429,53 @@ def _fold_clusters(
             captures_of[capture.tag_id, capture.day].append(capture)
 
     statements_of: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
-    void_lists = {}
     for subject in list(pending):
         event = pending[subject][0].event
-        if not (isinstance(event, events.ScanEvent) and event.visit in days):
-            continue
-        for statement in pending.pop(subject):
-            if statement.entry.id not in void:
-                statements_of[event.tag_id, days[event.visit]].append(statement)
-            elif isinstance(statement.event, events.ListStored):
-                void_lists[event.tag_id, days[event.visit]] = statement.event.checked
+        if isinstance(event, events.ScanEvent) and event.visit in days:
+            statements_of[event.tag_id, days[event.visit]] += pending.pop(subject)
 
+    withdrawn_ids = {capture.id for capture in withdrawn}
     scans: dict[int, tuple[Scan, ...]] = defaultdict(tuple)
     for key in sorted({*captures_of, *statements_of}):
         tag_id, day = key
-        statements = tuple(sorted(statements_of[key], key=_by_order))
+        statements, correction = _drop_withdrawn(statements_of[key], void, withdrawn_ids)
         scan_captures = tuple(captures_of[key])
+        if not (scan_captures or statements):
+            continue
         undos = list_undos.get(key, ())
-        scan = _fold_scan(
-            tag_id, day, scan_captures, statements, scans[tag_id], void_lists.get(key), undos
-        )
+        scan = _fold_scan(tag_id, day, scan_captures, statements, scans[tag_id], correction, undos)
         scans[tag_id] += (scan,)
     return {
         tag_id: _fold_cluster(tag_scans, tuple(view for view in withdrawn if view.tag_id == tag_id))
         for tag_id, tag_scans in scans.items()
     }
+
+
+def _drop_withdrawn(
+    statements: Sequence[Statement[Event]], void: Container[EntryId], withdrawn_ids: set[EntryId]
+) -> tuple[Statements, events.ListStored | events.RowEvent | None]:
+    """Return a scan's active statements, oldest first, and its `Scan.withdrawn_correction`.
+
+    A row's entry can lapse although its command is not `void`, because renumbering a fruitlet on
+    another visit enters it again.
+    """
+    has_sheet = any(isinstance(stated.event, events.CalipersFinished) for stated in statements)
+    active = []
+    correction: events.ListStored | events.RowEvent | None = None
+    for statement in sorted(statements, key=_by_order):
+        event = statement.event
+        if (
+            isinstance(event, events.RowEvent)
+            and event.views
+            and withdrawn_ids.issuperset(event.views)
+            and not has_sheet
+        ):
+            correction = event
+        elif statement.entry.id not in void:
+            active.append(statement)
+        elif isinstance(event, events.ListStored):
+            correction = event
+    return tuple(active), correction
 
 
 def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
@@ -475,12 +496,12 @@ def _fold_scan(
     captures: tuple[Capture, ...],
     statements: Statements,
     earlier: tuple[Scan, ...],
-    withdrawn_list: CheckedList | None,
+    withdrawn_correction: events.ListStored | events.RowEvent | None,
     list_undos: Undos,
 ) -> Scan:
     """Build a scan, without the statements from before it was started again or called bare.
 
-    `earlier` has the cluster's scans before it, and `withdrawn_list` is as in `Scan`.
+    `earlier` has the cluster's scans before it, and `withdrawn_correction` is as in `Scan`.
     """
     standing = {capture.id for capture in captures if not capture.is_discarded}
     restarts = [
@@ -510,7 +531,9 @@ def _fold_scan(
     claims = (conflict.claims[0].event for conflict in facts.conflicts)
     is_contested = any(isinstance(claim, events.ListStored) for claim in claims)
     is_contested |= _is_list_crossed(statements, captures, list_undos)
-    scan = Scan(tag_id, day, captures, facts, zero_counts, corrected, withdrawn_list, is_contested)
+    scan = Scan(
+        tag_id, day, captures, facts, zero_counts, corrected, withdrawn_correction, is_contested
+    )
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(

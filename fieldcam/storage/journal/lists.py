@@ -180,7 +180,7 @@ def _iter_named_passes(cluster: Cluster, pixels: Pixels) -> Iterator[list[Captur
 def _build_input(scan: Scan, views: Mapping[EntryId, View]) -> ScanInput:
     """Return the tracker's input without the entries that a person gave by number."""
     loaded = {view.id: views[view.id] for view in scan.views if view.id in views}
-    disagreement = None if scan.replaced_list is None else Disagreement.REPLACED
+    disagreement = Disagreement.REPLACED if scan.replaced_views else None
     if scan.is_contested:
         disagreement = Disagreement.CONFLICT
     return ScanInput(

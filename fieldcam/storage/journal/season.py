@@ -341,8 +341,8 @@ class Scan:
     """The entries in which a person counted no fruit, even if a later count corrects them."""
     corrected_views: frozenset[EntryId] = frozenset()
     """The captures whose list a person corrected before version 0.10.0."""
-    withdrawn_list: CheckedList | None = None
-    """The last stored list whose views were all withdrawn."""
+    withdrawn_correction: events.ListStored | events.RowEvent | None = None
+    """The last stored list or entry whose views were all withdrawn."""
     is_contested: bool = False
     """Whether the author of its last list did not know of a step that contradicts that list."""
     left_out: frozenset[EntryId] = frozenset()
@@ -476,14 +476,18 @@ class Scan:
         return UNTOUCHED if self.stored_list is None else self.stored_list.event.checked
 
     @property
-    def replaced_list(self) -> CheckedList | None:
-        """The corrected list that a later pass or a withdrawal has dropped, until an edit."""
-        stored = self.facts.last(events.ListStored)
-        last = self.withdrawn_list if stored is None else stored.checked
-        if last is None or self.stored_list is not None or last.is_other_cluster:
-            return None
+    def replaced_views(self) -> tuple[EntryId, ...]:
+        """The views whose corrections a later pass or a withdrawal has dropped, until an edit."""
+        last = self.facts.last(events.ListStored) or self.withdrawn_correction
+        if last is None or self.stored_list is not None:
+            return ()
+        if isinstance(last, events.RowEvent):
+            return last.views
+        checked = last.checked
+        if checked.is_other_cluster or not (checked.rows or checked.is_bare):
+            return ()
         set_aside = {view.id for view in self.captures if view not in self.active} - self.left_out
-        return last if (last.rows or last.is_bare) and set_aside.isdisjoint(last.views) else None
+        return checked.views if set_aside.isdisjoint(checked.views) else ()
 
     @cached_property
     def entries(self) -> dict[int, Statement[events.RowEvent]]:

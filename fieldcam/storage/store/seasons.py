@@ -309,7 +309,7 @@ def _hash_cluster(cluster: Cluster, tag_sizes_mm: tuple[float | None, ...]) -> s
             scan.day,
             scan.is_ready,
             scan.is_contested,
-            scan.replaced_list is None,
+            scan.replaced_views,
             scan.stored_list is None,
             entry_ids,
             conclusive_ids,

@@ -319,6 +319,31 @@ def test_replaced_list_says_so_and_can_be_restored(ann: Crew, is_import: bool) -
     assert (ann.list_members(4), ann.load(4).used) == (members, tuple(keys))
 
 
+@pytest.mark.integration
+def test_replaced_caliper_size_says_so_and_can_be_restored(ann: Crew) -> None:
+    keys = ann.circle(0, OWN)
+    apply(ann.open(0), on(1, enter_size, 1, 9.5))
+    before = ann.load(0).fruitlets
+    ann.withdraw(keys)
+    ann.circle(0, OWN, 8)
+    assert ann.load(0).disagreements == ("replaced",)
+    ann.check(0).press(Control.REOPEN)
+    assert (ann.load(0).fruitlets, ann.load(0).disagreements) == (before, ())
+
+
+@pytest.mark.integration
+def test_size_that_another_visit_renumbered_is_withdrawn_with_its_pass(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    keys = ann.circle(4, OWN)
+    apply(ann.open(4), on(1, enter_size, 1, 11.0))
+    apply(ann.open(0), on(1, enter_size, 2, None), is_approved=True)
+    renumbered = ann.load(0).fruitlets
+    ann.withdraw(keys)
+    ann.circle(4, OWN, 8)
+    assert all(row.diameter_mm == row.camera_mm for row in ann.load(4).fruitlets)
+    assert ann.load(0).fruitlets == renumbered
+
+
 def test_caliper_size_stays_with_its_fruit_when_the_labels_change(ann: Crew) -> None:
     first = ann.circle(0, OWN)
     ann.circle(4, OWN)
