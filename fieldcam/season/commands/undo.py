@@ -82,6 +82,9 @@ def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     if tag_id not in (None, step_tag):
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has nothing to redo.")
     visit.store.append(events.Undone(undo.id))
+    is_active = any(entry.id == step.id for entry in visit.now.season.entries)
+    if step is not undo and not is_active:  # The refusal rolls back the transaction.
+        raise CommandRefusedError("This step cannot be redone, because its photos were withdrawn.")
     if step_tag is None:
         return CommandOutcome(f"Redone: {label}.")
     if tag_id is None:

@@ -23,11 +23,12 @@ from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.undo import undo_in_cluster
+from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import list_unchecked
 from fieldcam.season.queries.forecast import build_record, check_lists, load_clusters
 from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.types import AnalysisResult, Answer, DetectionRef, Flag, Presence
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList
@@ -342,6 +343,18 @@ def test_size_that_another_visit_renumbered_is_withdrawn_with_its_pass(ann: Crew
     ann.circle(4, OWN, 8)
     assert all(row.diameter_mm == row.camera_mm for row in ann.load(4).fruitlets)
     assert ann.load(0).fruitlets == renumbered
+
+
+@pytest.mark.integration
+def test_correction_of_a_withdrawn_pass_is_not_redone(ann: Crew) -> None:
+    ann.circle(0, [])
+    keys = ann.circle(0, OWN, 8)
+    apply(ann.open(0), on(1, enter_size, 1, 9.5))
+    apply(ann.open(0), do(undo_in_cluster, TAG))
+    ann.walk.store.operator = IMPORT_OPERATOR  # A person's own step would end the chance to redo.
+    ann.withdraw(keys)
+    with pytest.raises(CommandRefusedError, match="withdrawn"):
+        apply(ann.open(0), do(redo))
 
 
 def test_caliper_size_stays_with_its_fruit_when_the_labels_change(ann: Crew) -> None:
