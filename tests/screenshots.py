@@ -144,6 +144,8 @@ async def save_viewfinder(folder: Path) -> None:
             await add_screenshot(1)
             await page.locator("#rows button").first.click()
             await page.get_by_role("button", name="Measure").click()
+            await page.locator("#circle").wait_for()
+            await page.get_by_text("-", exact=True).click()  # Only a resized circle gives a size.
             await page.locator("#main-buttons :not([aria-disabled])", has_text="Use").wait_for()
             await add_screenshot(2)
     save("viewfinder.jpg", sheet)
