@@ -7,7 +7,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
-from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -174,11 +173,9 @@ def test_late_frame_is_not_used_for_the_next_capture(bench: Bench) -> None:
     with bench.opened() as rig:
         rig.capture(DEADLINE_S)
         before = bench.emulated.head.ordinal
-        # A short deadline would still be met if a busy machine delayed the reader.
-        late = CaptureTimeoutError("The frame is late.")
-        giving_up = patch.object(rig_cameras.RigCamera, "receive", side_effect=late)
-        with giving_up, pytest.raises(CaptureTimeoutError):
-            rig.capture(DEADLINE_S)
+        # Any longer deadline could still be met if a busy machine delayed the reader.
+        with pytest.raises(CaptureTimeoutError):
+            rig.capture(0.0)
         assert bench.emulated.head.ordinal == before + 1
         for _ in range(3):
             before = bench.emulated.head.ordinal
