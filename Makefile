@@ -12,8 +12,8 @@ WORKERS ?= $(shell nproc)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 # docs/reference/data-sets.md describes this folder.
 REAL ?= ../shared/real
-# The last release, 0.9.0.
-BASE ?= 7e506f0f
+# The last release, 0.10.0.
+BASE ?= e0281c2d
 RENDER := $(BIN)/python -m export render-windows --close --out export/.cache/close
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
