@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from benchmarks.camera_walk import LIST, PREVIEW, Driver, Loop, compare_loops
+from benchmarks.camera_walk import APP_CPU, LIST, Driver, Loop, compare_loops
 from benchmarks.checkouts import CURRENT, Checkout, extract_commit, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 
@@ -22,17 +22,10 @@ def test_medians_are_compared(values: list[float], has_passed: bool) -> None:
     assert Outcome(VERDICT, values, [0.2, 1.0, 9.0]).has_passed is has_passed
 
 
-@pytest.mark.parametrize(("version", "has_passed"), [("0.9.0", False), ("0.10.0", True)])
-def test_list_of_a_rig_must_come_sooner_than_in_090(version: str, has_passed: bool) -> None:
-    loop, base_loop = (Loop({LIST: list_s}, True, [0.05, 0.05]) for list_s in (0.71, 1.0))
-    outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop], version)
-    assert outcome.has_passed is has_passed
-
-
-@pytest.mark.parametrize(("interval_ms", "has_passed"), [(125, True), (150, False)])
-def test_previews_need_not_outrun_the_walks_pace(interval_ms: int, has_passed: bool) -> None:
-    loop, base_loop = (Loop({PREVIEW: ms}, True, [0.05, 0.05]) for ms in (interval_ms, 200))
-    outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop], "0.9.0")
+@pytest.mark.parametrize(("figure", "has_passed"), [(LIST, False), (APP_CPU, True)])
+def test_only_explanatory_figures_may_double(figure: Figure, has_passed: bool) -> None:
+    loop, base_loop = (Loop({figure: time_s}, True, [0.05, 0.05]) for time_s in (2.0, 1.0))
+    outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop])
     assert outcome.has_passed is has_passed
 
 

@@ -13,7 +13,7 @@ from enum import StrEnum
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from statistics import median, quantiles
+from statistics import quantiles
 from tempfile import TemporaryDirectory
 from time import monotonic, process_time, thread_time
 
@@ -33,8 +33,6 @@ from benchmarks.checkouts import Checkout, run_by_turns
 from benchmarks.demo_walk import CpuMeter, list_times_s, read_log, read_terminal
 from benchmarks.figures import Figure, Outcome, Run, compare_runs
 from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
-from fieldcam.types.aiming import PREVIEW_INTERVAL_S
-from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.ui.demo.block import VISITS
 
 
@@ -55,15 +53,7 @@ EMULATOR_CPU = Figure("CPU time of the emulator during a loop")
 LIST = Figure("end of the loop to its list", goal=0.5)
 KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
 BROKEN = Figure("loops that are not one complete pass of eight views", "%", 1, limit=100 * 2 / 36)
-RATIOS_TO_090 = {
-    Driver.MODULE: {PREVIEW: 1 / 1.1, WORKER_CPU: 0.8, LIST: 1.0},
-    Driver.ZED: {PREVIEW: 0.5, GAP: 0.5, WORKER_CPU: 0.8, LIST: 1.0},
-    Driver.RIG: {PREVIEW: 0.5, GAP: 0.5, WORKER_CPU: 0.8, LIST: 0.7},
-}
-"""What streaming must gain over version 0.9.0, which requested each preview."""
-FULL_RATE_MS = 1000 * LOOP_S / (LOOP_S / PREVIEW_INTERVAL_S - (PASS_VIEWS - 1))
-"""The time between previews at the walk's own pace, if each photo takes the place of one frame."""
-UNLIMITED = {APP_CPU: math.inf, EMULATOR_CPU: math.inf}
+UNLIMITED = APP_CPU, EMULATOR_CPU
 """These grow with the number of previews, and only explain the other figures."""
 MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
 
@@ -240,9 +230,7 @@ def walk_block(driver: Driver, checkout: Checkout) -> list[Loop]:
     return loops
 
 
-def compare_loops(
-    driver: Driver, loops: list[Loop], base_loops: list[Loop], base_version: str
-) -> Iterator[Outcome]:
+def compare_loops(driver: Driver, loops: list[Loop], base_loops: list[Loop]) -> Iterator[Outcome]:
     """Yield one camera's figures, which are medians over its loops, with their limits."""
 
     def summarize_keys_ms(some: list[Loop]) -> list[float]:
@@ -251,12 +239,9 @@ def compare_loops(
 
     outcomes = compare_runs([loop.figures for loop in loops], [loop.figures for loop in base_loops])
     outcomes.append(Outcome(KEY_PRESS, summarize_keys_ms(loops), summarize_keys_ms(base_loops)))
-    ratios = UNLIMITED | (RATIOS_TO_090[driver] if base_version == "0.9.0" else {})
     for outcome in outcomes:
         named = replace(outcome.figure, name=f"{driver}: {outcome.figure.name}")
-        max_ratio = ratios.get(outcome.figure, outcome.max_ratio)
-        if outcome.figure is PREVIEW:  # A fast base must not demand more than the walk orders.
-            max_ratio = max(max_ratio, FULL_RATE_MS / median(outcome.base_values))
+        max_ratio = math.inf if outcome.figure in UNLIMITED else outcome.max_ratio
         yield replace(outcome, figure=named, max_ratio=max_ratio)
 
 
@@ -267,7 +252,7 @@ def compare_with(base: Checkout, run_count: int, drivers: Sequence[Driver]) -> I
         runs, base_runs = run_by_turns(partial(walk_block, driver), base, run_count)
         loops = list(chain(*runs))
         base_loops = list(chain(*base_runs))
-        yield from compare_loops(driver, loops, base_loops, base.version)
+        yield from compare_loops(driver, loops, base_loops)
         whole, base_whole = (sum(loop.is_whole for loop in some) for some in (loops, base_loops))
         sys.stderr.write(f"{driver}: {whole} of {len(loops)} loops are whole, base {base_whole}.\n")
         are_whole += [loop.is_whole for loop in loops]

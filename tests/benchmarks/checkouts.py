@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 from compileall import compile_dir
 from dataclasses import dataclass
 from pathlib import Path
-from runpy import run_path
 from typing import TypeVar
 
 from support.terminals import Terminal
@@ -26,10 +25,6 @@ class Checkout:
     """A folder with a version of fieldcam, which runs with this environment's libraries."""
 
     root: Path
-
-    @property
-    def version(self) -> str:
-        return str(run_path(str(self.root / "fieldcam/_version.py"))["__version__"])
 
     @property
     def environment(self) -> dict[str, str]:

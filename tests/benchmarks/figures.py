@@ -53,8 +53,6 @@ class Outcome:
             base = median(self.base_values)
             if base > 0:
                 parts.append(f"ratio {value / base:.2f}")
-        if self.max_ratio not in (MAX_RATIO, math.inf):
-            parts.append(f"limit of the ratio {self.max_ratio:g}")
         if figure.goal is not None:
             parts.append(f"goal {figure.goal:g} {'met' if value <= figure.goal else 'missed'}")
         if math.isfinite(figure.limit):
