@@ -18,7 +18,7 @@ from support.factories.clusters import Pose
 from support.factories.results import encoded
 from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.hand import cover, stall
-from support.requests import SHOOT, Command, Request, ask, do
+from support.requests import SHOOT, SKIP, Command, Request, ask, do
 from support.sync import Laptop
 from support.walks.live import WalkHarness
 from support.walks.stored import StoredWalk, forget_caches, small_store
@@ -606,7 +606,10 @@ class WalkingCrew(Crew):
     def _skip(self, tag_id: int) -> None:
         """Skip a cluster, and perhaps photograph it after all."""
         orchard = self.orchard
-        self._give_at(tag_id, navigation.skip_cluster)
+        if self.walk.state.due_tag != tag_id:  # The band leads to another cluster.
+            self.command(navigation.go_to, tag_id)
+        self.tell(tag_id, "skips it")
+        self.request(SKIP)
         orchard.expected[tag_id, self.day] = Expected.SKIPPED
         if orchard.list_fruit(tag_id, self.day) and orchard.rng.random() < 0.5:
             self._take_photos(self.look(tag_id))
@@ -748,7 +751,7 @@ class WalkingCrew(Crew):
         walk = self.walk
         season = walk.state.season
         if subject != CommandSubject.from_state(walk.state):
-            for command in captures.retake, navigation.skip_cluster, undo.undo_last:
+            for command in captures.retake, undo.undo_last:
                 walk.send(do(run_if_current, subject, command))
             assert walk.state.season.entries == season.entries, "4: a late tap had an effect"
 
@@ -779,9 +782,7 @@ class WalkingCrew(Crew):
         self.expect_good_loop(tag_id)
         if orchard.happens(Behavior.UNDO):
             self.walk.deliver_results()
-            mistakes: list[Command] = [captures.retake, navigation.skip_cluster]
-            self._give_at(tag_id, orchard.rng.choice(mistakes))
-            self.command(undo.undo_last)
+            orchard.rng.choice([self._retake_by_mistake, self._skip_by_mistake])(tag_id)
             self._check(tag_id)
         if self._is_ambiguous(tag_id) or (not orchard.is_large and orchard.rng.random() < 0.3):
             self._walk_on(tag_id)
@@ -790,6 +791,22 @@ class WalkingCrew(Crew):
         if self._is_measured(tag_id) and orchard.happens(Behavior.EXTRA_PHOTO, 0.4):
             self._take_and_discard_photo(tag_id)
         self.answer_or_postpone(tag_id)
+
+    def _retake_by_mistake(self, tag_id: int) -> None:
+        self._give_at(tag_id, captures.retake)
+        self.command(undo.undo_last)
+
+    def _skip_by_mistake(self, tag_id: int) -> None:
+        """Skip the cluster that the band names after a scan, and undo that on the phone."""
+        before = self.walk.state
+        if before.due_tag is None:
+            return
+        self.tell(before.due_tag, "skips it by mistake")
+        self.request(SKIP)
+        if before.route.get_state(tag_id).is_known:
+            self._check(tag_id)
+        self.command(undo.undo_skip_or_edit, self.walk.state.tag_id)
+        assert self.walk.state.route == before.route, "5: Undo left another route"
 
     def _use_calipers(self, tag_id: int) -> None:
         """Fill in the sheet as the app shows it, and then add the fruitlets that it lacks."""

@@ -65,7 +65,7 @@ def skip(case: Case) -> Checked:
     def check(message: str) -> bool:
         return case.state is ScanState.SKIPPED and not read_counted(case.visit, case.tag_id)
 
-    return do(navigation.skip_cluster), check
+    return do(navigation.skip_cluster, case.tag_id), check
 
 
 def retake(case: Case) -> Checked:

@@ -14,7 +14,9 @@ from fieldcam.season.commands.checks import (
     open_list,
     store_list,
 )
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import add_by_hand, plan_entry
+from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Missing
 from fieldcam.types import Answer, DetectionRef
@@ -81,6 +83,16 @@ def on_list(
 
 CONFIRM = on_list(confirm_list, True)
 """The current list is confirmed at the tree."""
+
+
+def skip_due_cluster(visit: OpenVisit) -> str:
+    """Skip the cluster that the screens offer to skip when the command runs."""
+    if (tag_id := visit.build_state().due_tag) is None:
+        raise CommandRefusedError("No cluster is due.")
+    return skip_cluster(visit, tag_id)
+
+
+SKIP = do(skip_due_cluster)
 
 
 def one_more(diameter_mm: float | None = None) -> Request:

@@ -19,11 +19,10 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from sqlite_utils import Database
-from support.requests import SHOOT, do
+from support.requests import SHOOT, SKIP
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.errors import StorageError
-from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.storage.store.connection import connect
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId
@@ -125,7 +124,7 @@ def _run_session(store: Store, visit: EntryId, captures: int) -> None:
         SHOOT.send(live)
         _announce(store, _next(listener, Saved))
         _announce(store, _next(listener, VerdictReady))
-        do(skip_cluster).send(live)
+        SKIP.send(live)
         _announce(store, _next(listener, Done))
     live.close()
 

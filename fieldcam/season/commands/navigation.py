@@ -14,6 +14,8 @@ from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.fruitlet_lists import NextStep
 
+RETAKE_TO_SKIP = "To leave out a measured cluster, choose Retake and then Skip."
+
 
 @dataclass(frozen=True, slots=True)
 class PhotoRequest:
@@ -32,12 +34,16 @@ class PhotoRequest:
     """As in `Expectation`."""
 
 
-def skip_cluster(visit: OpenVisit, reason: str = "") -> str:
-    """Skip the current cluster on this visit, and move to the next unfinished one.
+def skip_cluster(visit: OpenVisit, tag_id: int, reason: str = "") -> str:
+    """Skip a cluster on this visit, and move to the next one that is due.
 
     `reason` is the operator's explanation, which is stored with the skip and may be empty.
+
+    Raises:
+        CommandRefusedError: If the cluster is not due.
     """
-    tag_id = visit.require_tag()
+    if not visit.now.route.get_state(tag_id).is_due:
+        raise CommandRefusedError(f"Tag {tag_id} is not due. {RETAKE_TO_SKIP}")
     visit.store.append(events.Skipped(visit.id, tag_id), why=reason)
     # The move is always recorded, so that a photo that is still being taken does not undo it.
     visit.store.append(events.Moved(visit.id, visit.now.route.next_tag(tag_id)))

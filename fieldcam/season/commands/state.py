@@ -208,3 +208,10 @@ class WalkState:
     def scan_state(self) -> ScanState:
         """The state of the current cluster's scan, which is TODO if that is not on the route."""
         return self.route.get_state(self.tag_id)
+
+    @property
+    def due_tag(self) -> int | None:
+        """The current cluster if it is due, or else the next one that is, if any."""
+        if self.tag_id is not None and self.scan_state.is_due:
+            return self.tag_id
+        return self.next_tag

@@ -53,6 +53,20 @@ def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
 
 
+def undo_skip_or_edit(visit: OpenVisit, tag_id: int | None) -> CommandOutcome:
+    """Undo the latest step if it was a skip, or else the latest command about one cluster.
+
+    A skip moves the walk on, so it is never about the cluster that is shown afterward.
+    """
+    steps = _list_steps(visit)
+    ends_with_skip = bool(steps) and isinstance(steps[-1].events[0], events.Skipped)
+    if ends_with_skip and _find_last_photo(visit, steps) is None:
+        return undo_last(visit)
+    if tag_id is None:
+        raise CommandRefusedError("There is nothing to undo.")
+    return undo_in_cluster(visit, tag_id)
+
+
 def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     """Take back the latest undo, unless a command or a photo has come since.
 

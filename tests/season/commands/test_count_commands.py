@@ -138,8 +138,7 @@ def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: St
     day = visit.now.day
     chosen = [each.tag_id for each in visit.now.route.stops if each.is_to_count]
     assert len(chosen) == 20 and chosen != list(range(20))
-    apply(visit, do(go_to, chosen[0]))
-    apply(visit, do(skip_cluster))
+    apply(visit, do(skip_cluster, chosen[0]))
     for tag_id in set(tags) - {chosen[0]}:
         photograph(made, visit.id, tag_id, (12.0, 11.0, 10.5, 11.5))
     assert [each.tag_id for each in visit.now.route.stops if each.is_to_count] == chosen

@@ -271,7 +271,7 @@ def test_unusable_photo_lifts_a_skip_only_once_it_is_kept() -> None:
     with revisit([]) as walk:
         visit = OpenVisit(walk.store, walk.visit(DAY))
         apply(visit, do(go_to, TAG_ID))
-        apply(visit, do(skip_cluster))
+        apply(visit, do(skip_cluster, TAG_ID))
         store_attempt(walk, Attempt("all", "photo", is_blurred=True))
         assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.SKIPPED
         apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), is_approved=True)

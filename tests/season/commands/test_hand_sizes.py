@@ -20,11 +20,12 @@ from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
-from fieldcam.season.commands.navigation import go_to, skip_cluster
+from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal import events
+from fieldcam.storage.journal.events import Skipped
 from fieldcam.types import Answer, Presence, SizeSource
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.workflows.evaluation.comparison import compare_block
@@ -249,7 +250,7 @@ def test_fall_of_a_fruitlet_that_was_only_added_counts(made: StoredWalk) -> None
 def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
     lose_smallest(made)
     visit = scan(made, 8, later(later(ring())))
-    apply(visit, do(skip_cluster))
+    visit.store.append(Skipped(visit.id, TAG_ID))
     with pytest.raises(CommandRefusedError):
         apply(visit, on(1, enter_size, 1, 12.0, tag_id=TAG_ID))
 

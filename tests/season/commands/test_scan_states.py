@@ -15,8 +15,10 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.errors import AnalysisError
 from fieldcam.season.commands.calipers import enter_caliper
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, plan_shot, skip_cluster
-from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.undo import undo_last, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, ScanState
@@ -54,32 +56,46 @@ def get_counted_sizes(visit: OpenVisit) -> tuple[float | None, ...]:
 
 @pytest.mark.integration
 @pytest.mark.parametrize("by_camera", [True, False])
-def test_skip_leaves_out_a_finished_scan_until_it_is_undone(
-    made: StoredWalk, by_camera: bool
-) -> None:
+def test_skip_refuses_a_measured_cluster(made: StoredWalk, by_camera: bool) -> None:
     if by_camera:
         add_views(made, 4, later(ring()))
     else:
         enter_sheet(go_back(made))
     visit = go_back(made)
     before = read_counted(visit)
-    apply(visit, do(skip_cluster, "limb broke"))
-    assert (get_state(visit), read_counted(visit)) == (ScanState.SKIPPED, {})
-    assert visit.now.load_list(TAG_ID).count(Presence.SIZED) == 0
-    apply(visit, do(undo_last))
+    with pytest.raises(CommandRefusedError):
+        apply(visit, do(skip_cluster, TAG_ID))
     assert read_counted(visit) == before != {}
 
 
+def test_skip_after_a_finished_scan_is_of_the_next_cluster(made: StoredWalk) -> None:
+    visit = add_views(made, 4, later(ring()))
+    before = visit.now.route
+    apply(visit, do(skip_cluster, visit.build_state().due_tag))
+    assert get_state(visit) is ScanState.MEASURED
+    assert (visit.now.route.get_state(12), visit.now.tag_id) == (ScanState.SKIPPED, 21)
+    apply(visit, do(undo_skip_or_edit, visit.now.tag_id))
+    assert (visit.now.route, visit.now.tag_id) == (before, 12)
+
+
+def test_retake_and_skip_leave_out_a_measured_cluster(made: StoredWalk) -> None:
+    visit = add_views(made, 4, later(ring()), 0)
+    apply(visit, do(retake))
+    apply(visit, do(skip_cluster, visit.build_state().due_tag))
+    assert (get_state(visit), read_counted(visit)) == (ScanState.SKIPPED, {})
+
+
 @pytest.mark.integration
-def test_skipped_views_stay_out_when_the_cluster_is_measured_again(made: StoredWalk) -> None:
-    add_views(made, 4, later(ring()))
-    apply(go_back(made), do(skip_cluster))
+def test_skip_settles_an_unknown_scan_and_its_views_stay_out(made: StoredWalk) -> None:
+    visit = add_views(made, 4, OTHER_CLUSTER)
+    apply(visit, do(skip_cluster, visit.build_state().due_tag))
+    assert get_state(visit) is ScanState.SKIPPED
     enter_sheet(visit := go_back(made))
     assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.MEASURED, SHEET_MM)
 
 
 def test_undoing_a_photo_after_a_skip_restores_the_skip(made: StoredWalk) -> None:
-    apply(go_back(made), do(skip_cluster))
+    apply(go_back(made), do(skip_cluster, TAG_ID))
     visit = add_views(made, 4, later(ring()), 0)
     assert get_state(visit) is ScanState.MEASURED
     apply(visit, do(undo_last))
@@ -89,7 +105,7 @@ def test_undoing_a_photo_after_a_skip_restores_the_skip(made: StoredWalk) -> Non
 def test_photo_that_was_being_taken_does_not_end_a_skip(made: StoredWalk) -> None:
     visit = go_back(made)
     shot = plan_shot(visit.now)
-    apply(visit, do(skip_cluster))
+    apply(visit, do(skip_cluster, TAG_ID))
     made.store.save(raw_pair(99), visit.id, tag_expected=TAG_ID, requested_at=shot.logical_time)
     assert get_state(visit) is ScanState.SKIPPED
 
@@ -163,7 +179,7 @@ def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
         other = go_back(StoredWalk(store))
         for _ in range(20):  # This makes the skip the later statement.
             store.append(events.VisitNoted(other.id, "Windy."))
-        apply(other, do(skip_cluster))
+        apply(other, do(skip_cluster, TAG_ID))
         send_all(store, made.store)
     assert get_state(visit) is ScanState.MEASURED and all(get_counted_sizes(visit))
 

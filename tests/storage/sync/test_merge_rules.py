@@ -40,7 +40,7 @@ from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.teamwork import resolve_conflict
-from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import load_clusters
 from fieldcam.storage.journal.events import Added, KingChosen
@@ -137,12 +137,13 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "add_by_hand": lambda n: [do(go_to, 11), one_more(9.0 + n)],
     "match": lambda n: [on(1, match, n)],
     "enter_size": lambda n: [on(1, enter_size, n + 1, 9.0 + n)],
-    "skip_cluster": lambda n: [do(skip_cluster)],
+    "skip_cluster": lambda n: [do(skip_cluster, 11 + n)],
     "go_to": lambda n: [do(go_to, 11 + n)],
     "step": lambda n: [do(step, 1)],
     "go_to_next_tree": lambda n: [do(go_to_next_tree)],
     "undo_last": lambda n: [do(undo_last)],
     "undo_in_cluster": lambda n: [do(undo_in_cluster, 11)],
+    "undo_skip_or_edit": lambda n: [do(skip_cluster, 22), do(undo_skip_or_edit, 11)],
 }
 OTHER_ACTIONS: dict[str, Callable[[Crew, int], object]] = {
     "shoot": take_photo,

@@ -21,7 +21,7 @@ from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 PLAIN = (
     "Finish the scan and go on",
     "Undo the last step",
-    "Skip this cluster today",
+    "Skip the cluster that is due",
     "Quit",
     "Theme: day or night",
     "Discard the last pass",
@@ -46,7 +46,11 @@ def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
             await driven.settle()
         await driven.press("enter")
 
-    assert drive(SMALL, script).walk.asked == [do(finish_scan), do(undo_last), do(skip_cluster, "")]
+    assert drive(SMALL, script).walk.asked == [
+        do(finish_scan),
+        do(undo_last),
+        do(skip_cluster, 12, ""),
+    ]
 
 
 @pytest.mark.integration

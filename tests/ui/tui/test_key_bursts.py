@@ -48,7 +48,7 @@ def test_letters_of_note_are_not_commands(key: str) -> None:
 
     assert drive(SMALL, script).walk.asked == [
         do(write_note, "Some rust"),
-        do(skip_cluster, "Tag is missing"),
+        do(skip_cluster, 12, "Tag is missing"),
     ]
 
 
@@ -57,7 +57,7 @@ def test_reopened_prompt_is_empty() -> None:
         await driven.send(AIM)
         await burst(driven, "nab\rnc\rk1k1k\r")
 
-    skips = (do(skip_cluster, why) for why in ("Tag is missing", "Tag is missing", ""))
+    skips = (do(skip_cluster, 12, why) for why in ("Tag is missing", "Tag is missing", ""))
     assert drive(SMALL, script).walk.asked == [do(write_note, "ab"), do(write_note, "c"), *skips]
 
 

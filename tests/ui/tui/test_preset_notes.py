@@ -63,8 +63,8 @@ def test_one_key_selects_skip_reason_or_note(
         await driven.press("n", "space", "1", "enter")
 
     assert drive(SMALL, script).walk.asked == [
-        do(skip_cluster, "Bees"),
-        do(skip_cluster, ""),
+        do(skip_cluster, 12, "Bees"),
+        do(skip_cluster, 12, ""),
         do(write_note, "Hail"),
         do(write_note, " 1"),
     ]

@@ -24,7 +24,7 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.season.commands.undo import redo, undo_in_cluster
+from fieldcam.season.commands.undo import redo, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
@@ -44,10 +44,10 @@ TAPS = {
     ("More", "Photo"): SHOOT,
     ("More", "Finish"): do(finish_scan),
     ("Retake",): do(retake),
-    ("Undo",): do(undo_in_cluster, 12),
+    ("Undo",): do(undo_skip_or_edit, 12),
     ("More", "Redo"): do(redo, 12),
     ("More", "Count", "Back", "More", "Count", "4"): do(enter_count, 12, AIM.day, 4),
-    ("More", "Skip", "Wasps"): do(skip_cluster, "Wasps"),
+    ("More", "Skip", "Wasps"): do(skip_cluster, 12, "Wasps"),
     ("row 2", "Remove"): do(remove, 2),
 }
 
@@ -90,7 +90,26 @@ def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
 
     walk = drive(SMALL, script).walk
     assert by_number(walk.asked) == list(TAPS.values())
-    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 4
+    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 3
+
+
+def test_skip_at_a_finished_cluster_names_and_skips_the_next_one() -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(replace(AIM, tag_id=11, next_tag=12))
+        await phone.tap("More", "Skip")
+        assert "tag 12" in phone.content.sentence
+        await phone.tap("Skip")
+        await driven.press("k")
+        assert "tag 12" in driven.read(".box")
+        await driven.press("enter")
+        await driven.send(replace(AIM, tag_id=None, next_tag=None))
+        await driven.press("k")
+        assert phone.content.is_error
+        await phone.tap("Undo")
+
+    skip = do(skip_cluster, 12, "")
+    assert drive(SMALL, script).walk.asked == [skip, skip, do(undo_skip_or_edit, None)]
 
 
 def test_late_taps_do_nothing_at_the_next_cluster(tmp_path: Path) -> None:

@@ -78,7 +78,7 @@ KEYS = {
     "backspace": do(retake),
     "ctrl+y": do(redo),
     "down x": do(remove, 1),
-    "k enter": do(skip_cluster, ""),
+    "k enter": do(skip_cluster, 12, ""),
     "u": do(undo_last),
     "comma": do(step, -1),
     "full_stop": do(step, 1),

@@ -6,7 +6,7 @@ from time import monotonic
 
 import pytest
 from support.factories.results import encoded
-from support.requests import CONFIRM, RESTART, SHOOT, Request, do, on
+from support.requests import CONFIRM, RESTART, SHOOT, SKIP, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
@@ -20,7 +20,7 @@ from fieldcam.errors import (
 from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.errors import Alternative
-from fieldcam.season.commands.navigation import go_to, skip_cluster, step
+from fieldcam.season.commands.navigation import go_to, step
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.season.commands.undo import undo_last
@@ -314,7 +314,6 @@ DECISIONS: dict[str, tuple[Request, str]] = {
     "remove": (on(1, remove), "the correction"),
     "confirm": (CONFIRM, "the confirmation"),
     "note": (do(write_note, "a leaf"), "the note"),
-    "skip": (do(skip_cluster), "the skip"),
 }
 
 
@@ -362,8 +361,8 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
     walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
     walk.start()
     for _ in range(3):
-        walk.after(do(skip_cluster), Done)
-    _, state = walk.after(do(skip_cluster), Done)
+        walk.after(SKIP, Done)
+    _, state = walk.after(SKIP, Done)
     assert (state.tag_id, state.next_tag) == (None, None)
     refused, _ = walk.after(do(finish_scan), Refused)
     assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")

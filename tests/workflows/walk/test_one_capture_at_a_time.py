@@ -7,7 +7,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from support.requests import CONFIRM, SHOOT, Request, do, keep_hidden, on
+from support.requests import CONFIRM, SHOOT, SKIP, Request, do, keep_hidden, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
@@ -15,7 +15,7 @@ from fieldcam.camera.interface import StereoCamera
 from fieldcam.season.commands.captures import correct_tag, retake
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.errors import DateChange
-from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.events import BlockCreated
@@ -127,7 +127,7 @@ def test_no_decision_is_made_during_retake(walk: WalkHarness, name: str) -> None
 MOVES: dict[str, Request] = {
     "next": do(step, 1),
     "far": do(go_to, 12),
-    "skip": do(skip_cluster),
+    "skip": SKIP,
 }
 
 

@@ -196,23 +196,25 @@ class RoutePage(Page):
         else:
             self.walk.do(command, *args, **kwargs)
 
-    @property
-    def skip_question(self) -> str:
-        """The question before a skip."""
+    def format_skip_question(self, tag_id: int) -> str:
+        """Return the question before a cluster is skipped."""
         return (
-            "Why are you skipping this cluster? (optional)\n"
+            f"Why are you skipping tag {tag_id}? (optional)\n"
             f"If all its fruit fell, {self.skip_hint}"
         )
 
     def action_skip(self) -> None:
-        """Ask for a reason and skip the cluster."""
-        asked = PresetDialog(self.skip_question, load_presets(PresetList.SKIPS))
-        self.app.push_screen(asked.get_cached(self.app), self.skip_with_reason)
+        """Ask for a reason, and skip the cluster that is due."""
+        if self.state is None or (tag_id := self.state.due_tag) is None:
+            self.show_notice(Notice(f"No cluster is due. {navigation.RETAKE_TO_SKIP}", bad=True))
+            return
+        asked = PresetDialog(self.format_skip_question(tag_id), load_presets(PresetList.SKIPS))
+        self.app.push_screen(asked, partial(self.skip_with_reason, tag_id))
 
-    def skip_with_reason(self, reason: str | None) -> None:
-        """Skip the cluster, unless `reason` is None. It may be empty."""
+    def skip_with_reason(self, tag_id: int, reason: str | None) -> None:
+        """Skip a cluster, unless `reason` is None. It may be empty."""
         if reason is not None:
-            self.send(navigation.skip_cluster, reason.strip())
+            self.walk.do(navigation.skip_cluster, tag_id, reason.strip())
 
     def action_undo(self) -> None:
         """Undo the last step."""

@@ -70,7 +70,7 @@ class CaliperScreen(RoutePage):
         Binding("right", "step(1)", "Next tag", show=False),
         Binding("t", "ask_tag", "Add tag", tooltip="Go to a tag, or add one"),
         Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
-        Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
+        Binding("k", "skip", "Skip", tooltip="Skip the cluster that is due"),
         Binding("e", "app.set_up", "Setup", show=False, tooltip="Setup: block, route, sprays"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last entry"),
     ]

@@ -64,7 +64,7 @@ class WalkScreen(RoutePage, CheckingPage):
             Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
             Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
             MENU_BINDING,
-            bind_to_menu("Skip", "skip", "Skip this cluster today"),
+            bind_to_menu("Skip", "skip", "Skip the cluster that is due"),
             bind_to_menu("Start again", "start_again", "Start this cluster again"),
             bind_to_menu("Next tree", "next_tree", "Next tree"),
             bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),

@@ -19,7 +19,7 @@ from fieldcam.report.photos import Crop, Placed, find_placed
 from fieldcam.season.commands import counts
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.season.commands.undo import redo, undo_in_cluster
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_skip_or_edit
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.strips import draw_close_up, format_remark
 from fieldcam.types import ImageU8
@@ -264,13 +264,6 @@ class PagePresenter:
         steps = PageSteps(self._offer_actions(view.steps, view), view.caption)
         return replace(content, photos=tuple(photos), circle=self._offer_circle(view), steps=steps)
 
-    def _list_undo(self, tag_id: int) -> dict[str, _Action]:
-        """Return Undo and Redo for the cluster that is shown."""
-        return {
-            "Undo": partial(self.screen.walk.do, undo_in_cluster, tag_id),
-            "Redo": partial(self.screen.walk.do, redo, tag_id),
-        }
-
     def _ask(self, band: Band, main: Mapping[str, _Action], choices: Mapping[str, _Action]) -> None:
         self._prompt = _Prompt(self._get_subject(), band, main, choices)
 
@@ -385,8 +378,10 @@ class CheckPresenter(PagePresenter):
         if view.listed.is_confirmed:
             content = self._show_check(view, screen.band, (), {})
             return replace(content, main_buttons=content.main_buttons or (next_list,))
-        rare = self._list_undo(screen.scan[0])
-        undo = self._offer("Undo", rare.pop("Undo"), screen.state.season)
+        tag_id, _ = screen.scan
+        run_undo = partial(screen.walk.do, undo_in_cluster, tag_id)
+        undo = self._offer("Undo", run_undo, screen.state.season)
+        rare = {"Redo": partial(screen.walk.do, redo, tag_id)}
         return self._show_check(view, screen.band, (next_list, undo), rare)
 
 
@@ -478,17 +473,21 @@ class WalkPresenter(PagePresenter):
             if state.scan_state.is_known:  # A stray touch must not discard a finished scan.
                 band = text.build_question_band("Discard this scan, and take it again?")
                 actions["Retake"] = partial(self._ask, band, {}, {"Discard": screen.action_retake})
+        if state.due_tag is not None:
+            actions["Skip"] = partial(self._ask_to_skip, state.due_tag)
+        can_undo = state.tag_id is not None or state.route.skipped > 0
+        if can_undo and not state.fruitlets.is_confirmed:
+            actions["Undo"] = partial(screen.walk.do, undo_skip_or_edit, state.tag_id)
         if state.tag_id is not None:
-            actions["Skip"] = self._ask_to_skip
             actions["Count"] = partial(self._ask_for_count, state, state.tag_id)
             if not state.fruitlets.is_confirmed:
-                actions |= self._list_undo(state.tag_id)
+                actions["Redo"] = partial(screen.walk.do, redo, state.tag_id)
         return actions
 
-    def _ask_to_skip(self) -> None:
-        skip = self.screen.skip_with_reason
+    def _ask_to_skip(self, tag_id: int) -> None:
+        skip = partial(self.screen.skip_with_reason, tag_id)
         reasons = {line: partial(skip, line) for line in load_presets(PresetList.SKIPS).lines}
-        band = text.build_question_band(self.screen.skip_question)
+        band = text.build_question_band(self.screen.format_skip_question(tag_id))
         self._ask(band, {"Skip": partial(skip, "")}, reasons)
 
     def _ask_for_count(self, state: WalkState, tag_id: int) -> None:
