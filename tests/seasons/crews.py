@@ -53,7 +53,16 @@ from seasons.checks import (
     read_members,
 )
 from seasons.equipment import BLURRED, DRIFTED, SD_MM, OrchardPhone, OrchardWalk, Scene
-from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
+from seasons.orchard import (
+    FIRST_DAY,
+    FOREIGN_TAG,
+    LEAF,
+    OTHER_CLUSTER,
+    Behavior,
+    Expected,
+    Fruit,
+    Orchard,
+)
 
 MAX_REPAIRS = 20
 MAX_CONFIRMATIONS = 6
@@ -586,7 +595,18 @@ class WalkingCrew(Crew):
         walk.scene = scene
         walk.play(walk.hand.walk_to(scene.tag_id, seconds=0.25), walk.hand.hold(0.5))
 
+    def _stray_into_next_block(self) -> None:
+        """Circle a cluster of another block, which must leave no trace in this one."""
+        self.tell(FOREIGN_TAG, "circles a cluster of the next block")
+        walk = self.walk
+        self._aim(Scene(FOREIGN_TAG, self.day, OTHER_CLUSTER))
+        walk.play(walk.hand.hold(1.25), walk.hand.trace(ARC, 1))
+        assert FOREIGN_TAG not in walk.state.season.clusters, "2: another block's tag was filed"
+        assert walk.state.foreign_tag is not None, "2: nobody was told of the other block"
+
     def _glance(self, tag_id: int) -> None:
+        if tag_id % 2:
+            self._stray_into_next_block()
         self.tell(tag_id, "rests the aim on it for half a second")
         shown = self.orchard.list_fruit(tag_id, self.day)
         hidden = self.orchard.hidden.get((tag_id, self.day), ())

@@ -25,12 +25,15 @@ CROP_RATIOS = 0.89, 0.89, 1.0, 1.35, 1.6
 STRIPPED_FRACTIONS = 0.12, 0.35
 """The fraction of the clusters that lose all fruit, in a normal drop and in a heavy one."""
 NEIGHBOR_FRACTIONS = 0.3, 0.9
+FOREIGN_TAG = 500
+"""A tag of the block in the next row."""
 
 
 class Behavior(Enum):
     """An action or a fault that a seed can switch on."""
 
     GLANCE = auto()
+    """The aim rests on any cluster, or on one in the next block."""
     BROKEN_LOOP = auto()
     PHOTOS = auto()
     BLURRED_PHOTO = auto()

@@ -14,13 +14,21 @@ from support.sync import Office, give_each_folder_its_disk
 from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
 from fieldcam.storage.journal.entries import Statement
-from fieldcam.storage.journal.events import SettingChanged
+from fieldcam.storage.journal.events import BlockCreated, SettingChanged, TagAssigned
 from fieldcam.types import Setting
 from fieldcam.vision.providers import PROVIDERS_VARIABLE
 from seasons.checks import check_folder, check_forecast, read_lists, read_table
 from seasons.crews import FilmingCrew, WalkingCrew
 from seasons.equipment import GPU, OrchardPhone, OrchardRecorder, Scene
-from seasons.orchard import BLOOM_CLUSTERS, Behavior, Equipment, Expected, Orchard, TrackerError
+from seasons.orchard import (
+    BLOOM_CLUSTERS,
+    FOREIGN_TAG,
+    Behavior,
+    Equipment,
+    Expected,
+    Orchard,
+    TrackerError,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +91,9 @@ def _run(
         target = orchard.target or None
         store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, BLOOM_CLUSTERS))
         store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, target))
+    for crew in crews:
+        with crew.laptop.opened() as store:
+            store.append(TagAssigned(store.ensure_block(BlockCreated("South")), FOREIGN_TAG))
     for day in orchard.visits:
         _work(orchard, crews, day, list(orchard.clusters), inbox)
         left = [tag for tag in orchard.clusters if orchard.get_expected(tag, day) is Expected.TO_DO]

@@ -79,6 +79,13 @@ class MoveTo:
 
 
 @dataclass(frozen=True, slots=True)
+class AskAboutTag:
+    """Ask the operator which block a tag belongs to."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
 class PassStarted:
     """The first view of a pass was saved, and the operator should circle the cluster."""
 
@@ -94,7 +101,7 @@ class PassEnded:
     is_complete: bool
 
 
-Order = Pace | TakePhoto | MoveTo | PassStarted | PassEnded
+Order = Pace | TakePhoto | MoveTo | AskAboutTag | PassStarted | PassEnded
 
 
 class CaptureMachine:
@@ -118,6 +125,8 @@ class CaptureMachine:
         """Whether it has become complete since the operator came to its cluster."""
         self.is_at_cluster = False
         """Whether the camera has pointed at the current cluster since it became the current one."""
+        self.foreign_tags = frozenset[int]()
+        """The tags of other blocks, to which the camera does not lead."""
 
         # The camera and its photos.
         self._camera = CameraState.OPENING
@@ -167,6 +176,8 @@ class CaptureMachine:
         """The tag that the operator left with a key, while the camera still points at it."""
         self._retaking: int | None = None
         """The tag whose pass the operator discarded, until the next one has begun."""
+        self._asked: int | None = None
+        """The foreign tag that the operator was asked about, until they come to a cluster."""
 
     # What the machine knows.
 
@@ -582,6 +593,12 @@ class CaptureMachine:
             return None
         if aimed.id == self._dismissed:
             return Guide.FIND_TAG
+        if aimed.id in self.foreign_tags:
+            is_near = _judge_range(aimed, seen) is not Guide.CLOSER
+            if is_near and self._aim.is_steady and aimed.id != self._asked:
+                self._asked = aimed.id
+                self._orders.append(AskAboutTag(aimed.id))
+            return Guide.FOREIGN_TAG
         if self._route.planned and self._route.find_stop(aimed.id) is None:
             return Guide.FOREIGN_TAG
         if _judge_range(aimed, seen) is Guide.CLOSER:  # It may only be in the background.
@@ -602,6 +619,7 @@ class CaptureMachine:
     def _begin_stay(self, tag_id: int) -> None:
         """Forget the earlier attempts at a cluster that the camera comes to, if it is still due."""
         self._has_tried = False
+        self._asked = None
         self.is_at_cluster = True
         if self._route.get_state(tag_id).is_due:
             self._passes_by_tag[tag_id] = 0

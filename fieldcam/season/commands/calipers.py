@@ -94,6 +94,7 @@ def open_cluster(visit: OpenVisit, tag_id: int) -> str:
     """Move to a cluster, first adding it to the current tree if it is not on the route."""
     now = visit.now
     check_tag_id(tag_id)
+    visit.check_not_foreign(tag_id)
     if now.route.find_stop(tag_id) is None:
         if now.route.planned:
             visit.require_approval(f"Tag {tag_id} is not on this route. Add it?")

@@ -7,7 +7,7 @@ from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passe
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Scan
-from fieldcam.types import Status, cluster_name
+from fieldcam.types import EntryId, Status, cluster_name
 
 
 def retake(visit: OpenVisit) -> CommandOutcome:
@@ -47,6 +47,14 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     return CommandOutcome(message, retaken=tag_id)
 
 
+def discard_foreign_photo(visit: OpenVisit, key: EntryId) -> None:
+    """Discard a photo that shows another block's tag, and leave that tag if it led there."""
+    photo = visit.now.season.captures[key]
+    visit.store.append(*exclude_passes(visit, [photo]), why="it shows another block's tag")
+    if photo.taken.tag_expected is None and visit.now.tag_id == photo.tag_id:
+        visit.store.append(events.Moved(visit.id, None, photo.taken.tree))
+
+
 def start_again(visit: OpenVisit) -> CommandOutcome:
     """Discard all of the current scan's photos, sizes and answers, after asking."""
     visit.check_not_exposing()
@@ -78,6 +86,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     last = visit.require_capture()
     now = visit.now
     check_tag_id(tag_id)
+    visit.check_not_foreign(tag_id)
     captures = [last]
     had_list = False
     retracted: list[events.Retracted] = []

@@ -127,6 +127,25 @@ def follow_aim(visit: OpenVisit, tag_id: int) -> None:
         visit.store.append(events.Moved(visit.id, tag_id, tree if is_new else None))
 
 
+def claim_tag(visit: OpenVisit, tag_id: int) -> str:
+    """Add a tag to a route that is being learned, although other blocks have its number too.
+
+    The walk asks about none of their tags again, because a block that reuses one reuses many.
+    """
+    visit.other_blocks = visit.other_blocks.exclude_owners(tag_id)
+    now = visit.now
+    if now.route.planned:
+        return f"Tag {tag_id} is not on this route."
+    visit.store.append(events.TagAssigned(now.season.block.id, tag_id, now.tree_for_new_tag))
+    visit.move_to(tag_id)
+    return f"Added tag {tag_id} to {now.season.block.name}. Measure it now."
+
+
+def ignore_tag(visit: OpenVisit, tag_id: int) -> str:
+    """Stay in this block without another block's tag. Like any command, this ends the question."""
+    return f"Tag {tag_id} was left out."
+
+
 def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> None:
     """Move to the cluster that the operator means to photograph by pressing the shutter.
 
@@ -136,7 +155,12 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
             planned route is ignored.
         is_for_next: Whether to move on to the next cluster if `aimed` is None, because the current
             scan has just become complete and there is no live preview.
+
+    Raises:
+        ForeignTagError: If the camera points at another block's tag.
     """
+    if aimed is not None:
+        visit.check_not_foreign(aimed)
     route = visit.now.route
     current = visit.now.tag_id
     has_next = route.next_tag(current) is not None or visit.now.is_learning

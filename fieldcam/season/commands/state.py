@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Self
 
 from fieldcam.errors import CorruptResultError, StorageError
+from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
@@ -188,6 +189,8 @@ class WalkState:
     sync: SyncProgress = field(default_factory=SyncProgress)
     unreadable: tuple[EntryId, ...] = ()
     """The current cluster's captures whose result is missing or corrupted."""
+    foreign_tag: ForeignTag | None = None
+    """The tag of another block that the operator has just met, until they answer or go on."""
 
     @property
     def block(self) -> str:

@@ -11,6 +11,7 @@ from fieldcam.season.commands.errors import (
     CommandRefusedError,
     DateChange,
 )
+from fieldcam.season.commands.foreign_tags import ForeignTagError, OtherBlocks
 from fieldcam.season.commands.location import VisitState
 from fieldcam.season.commands.state import DisplayedCapture, WalkState, WalkSummary
 from fieldcam.storage.journal import events
@@ -89,6 +90,8 @@ class OpenVisit(VisitReader):
     """Whether a photo of the current cluster is being taken."""
     date_change: DateChange | None = None
     """Set if the date has changed since the visit was opened."""
+    other_blocks: OtherBlocks = field(default_factory=OtherBlocks)
+    """The blocks whose tags need the operator's answer before they join this one."""
 
     def require_approval(self, question: str) -> None:
         """Stop the command to ask the operator a question, by raising ApprovalRequiredError.
@@ -117,6 +120,11 @@ class OpenVisit(VisitReader):
             raise CommandRefusedError(
                 "A photo of this cluster is being taken. Wait until it appears."
             )
+
+    def check_not_foreign(self, tag_id: int) -> None:
+        """Raise ForeignTagError if a tag is not on the route, but on that of another block."""
+        if (foreign := self.other_blocks.find_tag(tag_id, self.now.season)) is not None:
+            raise ForeignTagError(foreign)
 
     def require_tag(self) -> int:
         """Return the current tag, raising CommandRefusedError if there is none."""

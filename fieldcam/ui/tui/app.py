@@ -16,6 +16,8 @@ from textual.scrollbar import ScrollBar
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
 from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.season.commands.foreign_tags import ForeignTag
+from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.queries.forecast import write_block_report
 from fieldcam.storage.store.folder import remember_camera
@@ -24,7 +26,13 @@ from fieldcam.ui.tui.appearance import Appearance, Switch
 from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
-from fieldcam.ui.tui.dialogs.walk import Approvals, DatePrompts, WalkQuestion
+from fieldcam.ui.tui.dialogs.walk import (
+    Approvals,
+    BlockPrompt,
+    BlockQuestion,
+    DatePrompts,
+    WalkQuestion,
+)
 from fieldcam.ui.tui.keys import (
     SHUTTER_KEYS_VARIABLE,
     bind_to_menu,
@@ -157,6 +165,7 @@ class FieldcamApp(BaseApp[None]):
         self.custom_keymap: Mapping[str, str] = {}
         """The custom keys by command."""
         self._approvals = Approvals(self, self._announce)
+        self._block_prompt = BlockPrompt(self, self.play, self._switch_block)
         self._date_prompts = (
             None if setup is None else DatePrompts(self, setup, self._open_visit, self._announce)
         )
@@ -305,7 +314,8 @@ class FieldcamApp(BaseApp[None]):
     def intercept_key(self, key: str) -> bool:
         """Return True if the key answered a question, or was held back to ask for approval."""
         if isinstance(self.screen, WalkQuestion) and self.is_button(key):
-            self.screen.dismiss(False)
+            if not isinstance(self.screen, BlockQuestion):
+                self.screen.dismiss(False)
             return True
         return self.navigation_guard.intercept(key)
 
@@ -553,6 +563,24 @@ class FieldcamApp(BaseApp[None]):
         else:
             self._close_walk(then=self._begin_walk)
 
+    def _switch_block(self, tag: ForeignTag) -> None:
+        """Continue the day's walk in another block, at one of its tags."""
+
+        def begin_at_tag() -> None:
+            self._begin_walk()
+            assert self.walk is not None
+            self.walk.do(go_to, tag.tag_id)
+
+        if self._setup is None or self.state is None:
+            return
+        try:
+            self._setup.choose_block(tag.block.label)
+            self._setup.open_visit(self.state.day)
+        except FieldcamError as error:
+            self._announce(Notice(str(error), bad=True))
+        else:
+            self._close_walk(then=begin_at_tag)
+
     def _close_walk(self, then: Callable[[], None]) -> None:
         """Close the walk in a thread, because it may need a moment to save, and `then` go on."""
 
@@ -619,6 +647,8 @@ class FieldcamApp(BaseApp[None]):
         """Show a new walk state on all open pages."""
         self.state = state
         self._approvals.withdraw(state)
+        if self.walk is not None:
+            self._block_prompt.show(state, self.walk)
         for page in self.mounted_screens:
             if isinstance(page, Page):
                 page.show(state)

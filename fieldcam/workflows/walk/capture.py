@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from fieldcam.camera.autocapture.machine import (
+    AskAboutTag,
     CaptureMachine,
     MoveTo,
     Pace,
@@ -47,6 +48,7 @@ class PhotoOrdered:
 CaptureEvent = (
     PhotoOrdered
     | MoveTo
+    | AskAboutTag
     | PassStarted
     | PassEnded
     | messages.ShutterMessage

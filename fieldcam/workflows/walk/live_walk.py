@@ -17,6 +17,7 @@ from fieldcam._util import system
 from fieldcam._util.cores import count_walk_threads
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.autocapture.machine import (
+    AskAboutTag,
     CaptureMachine,
     MoveTo,
     PassEnded,
@@ -33,6 +34,7 @@ from fieldcam.season.commands.errors import (
     DateChange,
     DateChangedError,
 )
+from fieldcam.season.commands.foreign_tags import ForeignTag, ForeignTagError, OtherBlocks
 from fieldcam.season.commands.navigation import (
     check_photo_is_due,
     follow_aim,
@@ -124,6 +126,9 @@ class LiveWalk:
         self._camera_notes: tuple[str, ...] = ()
         self._season_in_tables: object = None
         """The season for which the tables were last updated."""
+        self._foreign_tag: ForeignTag | None = None
+        """As in `WalkState`."""
+        self._inbox.put(self._load_other_blocks)
 
         # The analysis, which starts with the captures that are still pending.
         refresh = self.refresh
@@ -135,6 +140,7 @@ class LiveWalk:
             self._inbox.put,
             listener,
             self._is_pass_active,
+            self._ask_about_tag,
             calibration,
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
@@ -228,6 +234,13 @@ class LiveWalk:
         self._tables.close()
         self._gps.close()
 
+    def _load_other_blocks(self) -> None:
+        now = self._visit.now
+        self._visit.other_blocks = OtherBlocks.load(self._store, now.season.block, now.day)
+
+    def _ask_about_tag(self, tag: ForeignTag) -> None:
+        self._foreign_tag = tag
+
     def _run_request(self, task: _Request, is_approved: bool = False) -> None:
         """Run an operator's request and report its outcome, refusal or need for approval.
 
@@ -247,7 +260,7 @@ class LiveWalk:
                 visit.date_change = self._check_date()
                 if status := task(machine):
                     self._notify(messages.Done(status))
-                self._update_machine()
+                self._update_machine(machine)
         except ApprovalRequiredError as warning:
             run_approved = partial(
                 self._inbox.put, partial(self._run_request, task, is_approved=True)
@@ -255,6 +268,8 @@ class LiveWalk:
             self._notify(messages.ApprovalRequested(warning.message, run_approved))
         except CommandRefusedError as refusal:
             self._notify(messages.Refused(refusal.message, refusal.alternative))
+        except ForeignTagError as error:
+            self._foreign_tag = error.tag
         except DateChangedError as question:
             self._notify(messages.DateApprovalRequested(question.day))
 
@@ -267,6 +282,7 @@ class LiveWalk:
         the captures that it wants analyzed again. If it moved the operator, cancel a waiting press,
         which was meant for the cluster that they left.
         """
+        self._foreign_tag = None
         before = self._visit.now.location
         outcome = self._store.transact(command)
         outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
@@ -291,6 +307,7 @@ class LiveWalk:
             CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
                 operator may have moved on before a second one is taken.
             DateChangedError: If the date has changed during the visit.
+            ForeignTagError: If the camera points at another block's tag.
             ApprovalRequiredError: If no photo is due.
         """
         if machine.is_busy:
@@ -299,7 +316,7 @@ class LiveWalk:
             raise CommandRefusedError(f"No photo was taken. {self._camera_error}")
         if self._visit.date_change is not None:
             raise DateChangedError(self._visit.date_change)
-        self._update_machine()
+        self._update_machine(machine)
         if not self._visit.is_approved:
             subject = machine.subject
             is_for_next = machine.is_pressed_for_next
@@ -308,7 +325,7 @@ class LiveWalk:
             is_aimed_at_current = subject is not None and subject == self._visit.now.tag_id
             if not is_aimed_at_current:
                 check_photo_is_due(self._visit.now)
-            self._update_machine()
+            self._update_machine(machine)
         machine.press()
 
     def _run(self) -> None:
@@ -337,8 +354,13 @@ class LiveWalk:
         """Store what the camera has done, and tell the listener."""
         match event:
             case PhotoOrdered():
+                self._foreign_tag = None
                 self._plan_photo(event)
+            case AskAboutTag(tag_id):
+                season = self._visit.now.season
+                self._foreign_tag = self._visit.other_blocks.find_tag(tag_id, season)
             case MoveTo(tag_id):
+                self._foreign_tag = None
                 self._store.transact(follow_aim, self._visit, tag_id)
             case PassEnded():
                 self._notify(event)
@@ -381,11 +403,12 @@ class LiveWalk:
         with self._capture.lock_machine() as machine:
             return tag_id is not None and tag_id == machine.passing
 
-    def _update_machine(self) -> None:
+    def _update_machine(self, machine: CaptureMachine) -> None:
         """Give the locked machine the walk's state, with the effects of all of its own orders."""
         self._handle_capture_events()
         now = self._visit.now
         listed = now.load_list(now.tag_id)
+        machine.foreign_tags = self._visit.other_blocks.list_tags(now.season)
         self._capture.update(now.route, now.tag_id, listed, self._list_awaited_tags())
 
     def _list_awaited_tags(self) -> frozenset[int]:
@@ -436,6 +459,7 @@ class LiveWalk:
             sync=self._sync.state,
             uncalibrated=self._uncalibrated,
             gps=self._gps.poll_status(),
+            foreign_tag=self._foreign_tag,
         )
         self._notify(messages.Changed(published))
         if state.season is not self._season_in_tables and not is_scanning:

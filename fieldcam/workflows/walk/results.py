@@ -15,12 +15,14 @@ from fieldcam.errors import (
     FieldcamError,
     WorkerStoppedError,
 )
+from fieldcam.season.commands.captures import discard_foreign_photo
 from fieldcam.season.commands.checks import Pick, add_outline
 from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.season import Capture, group_by_analysis
+from fieldcam.storage.journal.season import Capture, Season, group_by_analysis
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx
@@ -90,6 +92,8 @@ class AnalysisQueue:
     notify: Listener
     is_pass_active: Callable[[int | None], bool]
     """Returns whether more views of a tag are about to come."""
+    ask_about_tag: Callable[[ForeignTag], None]
+    """Is called after a photo was discarded, because it shows another block's tag."""
     calibration: CameraCalibration | None = None
     """The calibration that captures need, or None if the worker knows the camera."""
     in_progress: set[EntryId] = field(default_factory=set)
@@ -273,6 +277,7 @@ class AnalysisQueue:
         self.in_progress.discard(saved.key)
         # The first timeout may be due to a busy machine.
         retryable = () if saved.key in self._timed_out else (AnalysisTimeoutError,)
+        before = self.visit.now.season
         try:
             message = record_analysis(self.visit.store, saved, done, started, retryable)
         except WorkerStoppedError:
@@ -283,10 +288,27 @@ class AnalysisQueue:
             return
         finally:
             self._release_view(saved.key)
+        if (foreign := self._find_foreign_tag(saved.key, before)) is not None:
+            self.visit.store.transact(discard_foreign_photo, self.visit, saved.key)
+            self.ask_about_tag(foreign)
+            return
         self.notify(self._continue_scan(message))
         if isinstance(message, VerdictReady):
             providers = done.result().decoded.providers
             self._fallbacks.report(providers, lambda text: self.notify(ProviderFailed(text)))
+
+    def _find_foreign_tag(self, key: EntryId, before: Season) -> ForeignTag | None:
+        """Return the tag of another block that a photo's first result has read, if it has.
+
+        `before` is the season without that result, which adds a new tag to the route. A view
+        that followed its cluster is not in doubt, whichever tag it shows.
+        """
+        photo = self.visit.now.season.captures.get(key)
+        if photo is None or photo.result is None or len(photo.results) > 1:
+            return None
+        if photo.taken.is_followed or photo.taken.source is not None or photo.is_discarded:
+            return None
+        return self.visit.other_blocks.find_tag(photo.result.tag_read, before)
 
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed

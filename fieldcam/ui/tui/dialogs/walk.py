@@ -1,20 +1,26 @@
-"""The dialogs of a walk: approvals, counts by eye, and the date of a visit."""
+"""The dialogs of a walk: approvals, other blocks' tags, counts by eye, and a visit's date."""
 
 from collections.abc import Callable
 from datetime import date
 from functools import partial
+from typing import ClassVar
 
 from textual.app import App
+from textual.binding import Binding, BindingType
 
 from fieldcam.errors import StorageError
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.foreign_tags import ForeignTag
+from fieldcam.season.commands.navigation import claim_tag, ignore_tag
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.types import EntryId
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog, YesNoDialog
+from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.tui.text.walk import build_foreign_tag_band
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import ApprovalRequested
 from fieldcam.workflows.walk.setup import WalkSetup, format_day
@@ -26,6 +32,15 @@ DATE_FIELD = Field("Date, such as 2026-05-19")
 
 class WalkQuestion(YesNoDialog):
     """A question that does not stop the walk. A remote's button or the next tag cancels it."""
+
+
+class BlockQuestion(WalkQuestion):
+    """The question whether to switch to a tag's block.
+
+    No is an answer too, so Escape closes it with None, and a remote's button does nothing.
+    """
+
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss", "Back")]
 
 
 def format_count_question(tag_id: int, day: date) -> str:
@@ -76,6 +91,52 @@ class Approvals:
         """Close the dialog if its subject has changed, because its text may be outdated."""
         if self._open is not None and self._open[1] != _get_subject(state):
             self._open[0].dismiss(None)
+
+
+class BlockPrompt:
+    """A presenter of the `BlockQuestion`, which is open while the walk has a foreign tag."""
+
+    def __init__(
+        self,
+        app: App[None],
+        play: Callable[[Tune, str], None],
+        switch_block: Callable[[ForeignTag], None],
+    ) -> None:
+        self._app = app
+        self._play = play
+        self._switch_block = switch_block
+        self._tag: ForeignTag | None = None
+        """The foreign tag of the last state."""
+        self._question: BlockQuestion | None = None
+        """The dialog that was opened last."""
+
+    def show(self, state: WalkState, walk: Walk) -> None:
+        """Open, replace or close the question, if a state has another foreign tag than the last."""
+        tag = state.foreign_tag
+        if tag is self._tag:  # Meeting a tag again gives an equal value, which asks again.
+            return
+        self._tag = tag
+        if self._question is not None and self._question.is_active:
+            self._question.dismiss(None)
+        if tag is None:
+            return
+        band = build_foreign_tag_band(tag)
+        self._question = BlockQuestion(
+            f"{band.sentence} Switch to that block?"
+            f" Answer No only if {state.block} has its own tag {tag.tag_id}."
+        )
+        self._app.push_screen(self._question, partial(self._answer, tag, walk))
+        self._play(Tune.QUESTION, band.sentence)
+
+    def _answer(self, tag: ForeignTag, walk: Walk, wants_switch: bool | None) -> None:
+        if tag is not self._tag:  # The walk has gone on.
+            return
+        if wants_switch is None:
+            walk.do(ignore_tag, tag.tag_id)
+        elif wants_switch:
+            self._switch_block(tag)
+        else:
+            walk.do(claim_tag, tag.tag_id)
 
 
 def _get_subject(state: WalkState | None) -> Subject:

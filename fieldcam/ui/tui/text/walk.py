@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_count
+from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.route_text import format_tags, format_unfinished
 from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
 from fieldcam.types import Answer, Presence, Status
@@ -47,6 +48,8 @@ def build_band(
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
     if (error := _find_error(state, unsaved, is_picture_lost)) is not None:
         return error
+    if state.foreign_tag is not None:
+        return build_foreign_tag_band(state.foreign_tag)
     band = _guide_aim(state, cue) or _find_activity(state) or _describe_scan(state, cue)
     if not is_paused:
         return band
@@ -58,6 +61,12 @@ def build_band(
 def build_question_band(question: str) -> Band:
     """Return the band for a question that a command asks."""
     return Band(Tone.ASK, "? QUESTION", question)
+
+
+def build_foreign_tag_band(tag: ForeignTag) -> Band:
+    """Return the band that says which other block a tag belongs to."""
+    sentence = f"Tag {tag.tag_id} belongs to {tag.block.label}."
+    return Band(Tone.ASK, "? OTHER BLOCK", sentence, "? BLOCK")
 
 
 def build_covered_band(state: WalkState, cover: str) -> Band:
