@@ -133,10 +133,14 @@ class AppDriver:
         self.app.custom_keymap = {command: key for key, command in MENU_KEYS.items()}
         self.pilot: Pilot[None]
 
-    async def send(self, *events: Message | WalkState) -> None:
-        """Post events as the walk's threads do, and wait until they are shown."""
+    def post(self, *events: Message | WalkState) -> None:
+        """Post events as the walk's threads do."""
         for event in events:
             self._listener(Changed(event) if isinstance(event, WalkState) else event)
+
+    async def send(self, *events: Message | WalkState) -> None:
+        """Post events, and wait until they are shown."""
+        self.post(*events)
         await self.settle()
 
     async def press(self, *keys: str) -> None:

@@ -93,11 +93,11 @@ class ImageStyle(StrEnum):
     FRAMEBUFFER = "framebuffer"
     """Pixels on the Linux console."""
     BLOCKS = "blocks"
-    """Diagrams, and two pixels per cell where a fruit is measured by hand."""
+    """Two pixels per cell."""
     CELLS = "cells"
-    """Diagrams, and one pixel per cell to measure by hand, which needs no special glyph."""
+    """One pixel per cell, which needs no special glyph."""
     NONE = "none"
-    """Diagrams only."""
+    """Diagrams, except where a fruit is measured by hand."""
 
     @property
     def has_pixels(self) -> bool:

@@ -248,7 +248,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
             return False
         if len(text) >= MIN_TIMED_CHARS and self._drops_frames():
             return False
-        driver.write(text if self.is_headless else LINK.stamp(text))
+        # Only the POSIX driver reads the answer to a stamp.
+        driver.write(text if self.is_headless or system.IS_WINDOWS else LINK.stamp(text))
         driver.flush()
         return True
 

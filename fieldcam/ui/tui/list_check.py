@@ -108,9 +108,9 @@ class CheckView:
     steps: tuple[Action, ...] = ()
     """Two actions that can be repeated and store nothing: other views, or the circle's size."""
 
-    def list_buttons(self, limit: int, has_pixels: bool) -> list[Action]:
+    def list_buttons(self, limit: int) -> list[Action]:
         """Return the actions that get one of a terminal's buttons. The others have only a key."""
-        shown = {Control.REOPEN, Control.CLOSE_UPS} if has_pixels else {Control.REOPEN}
+        shown = Control.REOPEN, Control.CLOSE_UPS
         rare = [action for action in self.rare if action.control in shown]
         actions = [*self.main, *self.others, *rare]
         return [*actions[: limit - len(self.steps)], *self.steps]
@@ -385,7 +385,7 @@ class ListCheck:
         )
         view = CheckView(
             self._listed,
-            PhotoSketch(photo, marks, self._window),
+            PhotoSketch(photo, marks, self._window, self._listed.needs_check),
             subject=(_get_rows(self.photos), type(step), chosen),
             tally=text.format_tally(self._listed.conclude()),
             caption=" ".join("●" if other is photo else "○" for other in photos),

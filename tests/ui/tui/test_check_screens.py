@@ -76,7 +76,7 @@ def test_list_is_corrected_and_confirmed_by_keys(incomplete: Revisited) -> None:
     assert incomplete.state.fruitlets.count(Presence.FALLEN) == 1
 
 
-@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["mosaic", "photo"])
 def test_list_is_corrected_and_confirmed_by_clicks(
     incomplete: Revisited, style: ImageStyle
 ) -> None:
@@ -105,7 +105,7 @@ def test_crosshair_and_circle_work_by_keys(incomplete: Revisited, style: ImageSt
         await driven.send(conclude(incomplete))
         await driven.press("z", "right", "y")
         x, y = await answer(driven)
-        assert driven.read("#headline") == "? MEASURE" and driven.get_drawn("#check-photo").crop
+        assert driven.read("#headline") == "? MEASURE" and driven.get_drawn("#check-picture").crop
         await driven.press("down", "plus", "plus")  # These wait for the first circle's answer.
         left, _, right, _ = await answer(driven)
         assert await answer(driven) == pytest.approx((left - 1, y + 1, right + 1, y + 1))

@@ -93,7 +93,7 @@ def test_longest_band_is_shown_in_full() -> None:
     drive(SMALL, script)
 
 
-@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["mosaic", "photo"])
 def test_scan_survives_resizing_and_its_picture_grows(tmp_path: Path, style: ImageStyle) -> None:
     state = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT)
 
@@ -106,7 +106,7 @@ def test_scan_survives_resizing_and_its_picture_grows(tmp_path: Path, style: Ima
             await driven.resize(size)
             assert "MOVE LEFT" in driven.text and "4 of 5" in driven.text
             drawn = driven.get_drawn("#main")
-            assert drawn.pixels is not None or len(drawn.strips) == view.size.height
+            assert drawn.pixels is not None or len(drawn.lines) == view.size.height
             check_nothing_is_cut_off(driven)
             sizes.append(view.size.area)
         assert 4 * sizes[0] < 2 * sizes[1] < sizes[2]

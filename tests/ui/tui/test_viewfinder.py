@@ -291,7 +291,6 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
     async def script(driven: AppDriver) -> None:
         viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
         await driven.send(AIM)
-        assert "Viewfinder" in driven.text
         with closing(viewfinder):
             await driven.press("f9", "enter")
             lines = [line.ljust(SMALL[0]) for line in driven.text.splitlines()]

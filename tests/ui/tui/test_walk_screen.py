@@ -336,7 +336,7 @@ def test_switches_are_remembered() -> None:
     assert found == [default, ("manual", "fieldcam-light", False), default]
 
 
-@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["mosaic", "photo"])
 def test_live_picture_has_rings_and_the_last_visit(tmp_path: Path, style: ImageStyle) -> None:
     async def script(driven: AppDriver) -> None:
         frame = live_frame(Guide.MOVE, TAG)

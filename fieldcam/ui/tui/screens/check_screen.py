@@ -22,7 +22,7 @@ from fieldcam.ui.tui.list_check import Action, CheckView, Control, ListCheck
 from fieldcam.ui.tui.screens.base import Page, format_place
 from fieldcam.ui.tui.text.check import TAP_HINT
 from fieldcam.ui.tui.text.notices import Notice
-from fieldcam.ui.tui.text.walk import Band, build_check_band, format_picture_hint
+from fieldcam.ui.tui.text.walk import Band, build_check_band
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
@@ -72,35 +72,26 @@ class CheckingPage(Page):
         """What the check shows, or None if the screen shows something else."""
         self._report_change = on_change
         self._viewfinder_line = PlainText(id="viewfinder")
-        self._is_watched = False
-        """Whether the viewfinder is open."""
         self._last_press: tuple[Control | None, float] = None, -math.inf
 
     def redraw(self) -> None:
         """Show the state and the check as they are now."""
         raise NotImplementedError
 
-    def show_viewfinder(self, status: str, is_watched: bool) -> None:
-        """Show the viewfinder's status, if it has one, and note whether its page is open."""
+    def show_viewfinder(self, status: str) -> None:
+        """Show the viewfinder's status, if it has one."""
         line = self._viewfinder_line
         if status != line.content:
             line.update(status)
             line.display = bool(status)
-        if is_watched != self._is_watched:
-            self._is_watched = is_watched
-            self.call_later(self.redraw)
 
     def show_check(self, view: CheckView | None) -> None:
         """Display a check, or hide its panel for None."""
         self.check_view = view
         panel = self.query_one(CheckPanel)
         panel.display = view is not None
-        if view is None:
-            return
-        hint = "↑↓ select a fruit"
-        if not (panel.has_pixels or self._is_watched):
-            hint = format_picture_hint(self.has_class("-wide"))
-        panel.show(view, self._find_key, hint)
+        if view is not None:
+            panel.show(view, self._find_key)
 
     def _find_key(self, control: Control) -> str:
         return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
@@ -120,13 +111,8 @@ class CheckingPage(Page):
         view = self.check_view
         if action in ("control", "move") and view is None:
             return False
-        if action == "control" and view is not None:
-            control = Control(str(parameters[0]))
-            has_no_pictures = (
-                control is Control.CLOSE_UPS and not self.appearance.image_style.has_pixels
-            )
-            if has_no_pictures or view.find_action(control) is None:
-                return False
+        if action == "control" and view and view.find_action(Control(str(parameters[0]))) is None:
+            return False
         return super().check_action(action, parameters)
 
     def action_control(self, control: str) -> None:

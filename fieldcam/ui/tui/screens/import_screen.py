@@ -218,7 +218,7 @@ class ImportScreen(FullScreen):
         self._draw(
             "conflict", conflict.name if conflict else "", conflict.strip if conflict else None
         )
-        self.set_class(self.query_one("#own", Picture).can_show_strip, "-strip")
+        self.set_class(not self.query_one("#own", Picture).is_diagram, "-strip")
         self.set_class(conflict is not None, "-conflict")
         text = self._summary
         if conflict is not None:

@@ -279,9 +279,13 @@ class WalkScreen(RoutePage, CheckingPage):
         else:
             self.query_one(BandPanel).show(band, tally)
         scan_panel = self.query_one(ScanPanel)
-        scan_panel.display = check is None
+        if scan_panel.display != (check is None):
+            pictures = scan_panel.picture, self.query_one(CheckPanel).picture
+            old, new = pictures if scan_panel.display else reversed(pictures)
+            new.continue_from(old)
+            scan_panel.display = check is None
         if check is None:
-            scan_panel.show(view, self._is_watched)
+            scan_panel.show(view)
         offered = check is None, view.can_check, state.shown is None
         if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
             self._offered = offered

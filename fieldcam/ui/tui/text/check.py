@@ -64,7 +64,7 @@ def name_unsettled(listed: FruitletList) -> str:
 def format_choice(row: ListedFruitlet, view: EntryId) -> str:
     """Say what can be done with a fruitlet that was selected in a view."""
     if row.refs and all(ref.view != view for ref in row.refs):
-        return "Other views show it, and the thin ring is where it should be."
+        return "Other views show it, and its mark is where it should be."
     if row.refs and row.diameter_mm is None:
         return "Measure it, or remove it if it is not this cluster's."
     return "Remove it if it is not a fruitlet of this cluster."

@@ -87,13 +87,6 @@ def format_resume_hint() -> str:
     return format_menu_hint("Pause")
 
 
-def format_picture_hint(is_wide: bool) -> str:
-    """Say in one line how to see the picture in a terminal without graphics."""
-    if is_wide:
-        return f"{format_menu_hint('Viewfinder')} to see the picture"
-    return f"Picture: press {get_key_label('/')}, Viewfinder"
-
-
 def format_progress(state: WalkState) -> str:
     """Format how many clusters are finished, and any photos that are waiting or have failed."""
     stops = state.route.stops

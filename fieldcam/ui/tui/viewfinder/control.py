@@ -115,7 +115,7 @@ class Viewfinder:
         presenter = self._find_presenter()
         is_watched = server is not None and server.has_viewers
         if presenter is not None:
-            presenter.screen.show_viewfinder(self._format_status(), is_watched)
+            presenter.screen.show_viewfinder(self._format_status())
         try:
             if server is not None and presenter is not None and tap is not None:
                 presenter.handle_tap(tap)

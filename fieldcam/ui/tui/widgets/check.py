@@ -33,11 +33,9 @@ class CheckPanel(Vertical):
 
     def __init__(self, appearance: Appearance) -> None:
         super().__init__()
-        self._picture = create_picture(appearance, "check-picture")
-        # A diagram cannot show a fruit that has no ring, so pointing and fitting use a mosaic.
-        self._photo = create_picture(appearance, "check-photo", needs_photo=True)
+        self.picture = create_picture(appearance, "check-picture")
         self._earlier = create_picture(appearance, "check-earlier")
-        self._panel = Container(self._picture, self._photo, id="check-panel")
+        self._panel = Container(self.picture, id="check-panel")
         self._earlier_panel = Container(self._earlier, id="earlier-panel")
         self._table = FruitletTable("checked")
         self._buttons = [BigButton() for _ in range(MAX_BUTTONS)]
@@ -51,28 +49,17 @@ class CheckPanel(Vertical):
             yield titled(self._table, "Fruitlets")
         yield Horizontal(*self._buttons, id="check-buttons")
 
-    @property
-    def has_pixels(self) -> bool:
-        """Whether the terminal shows photos and close-ups, and not a diagram."""
-        return self._picture.can_show_strip
-
-    def show(self, view: CheckView, find_key: Callable[[Control], str], hint: str) -> None:
-        """Display a view.
-
-        Args:
-            view: The view.
-            find_key: Returns the name of the key for an action's role.
-            hint: What to say below the picture.
-        """
+    def show(self, view: CheckView, find_key: Callable[[Control], str]) -> None:
+        """Display a view. `find_key` returns the name of the key for an action's role."""
         self._table.show(view.listed)
         self._table.pick(view.chosen)
         self.set_class(view.earlier is not None, "-comparing")
         self._earlier.draw(view.earlier)
         if view.earlier is not None:
             set_titles(self._earlier_panel, format_day(view.earlier.shown.capture.day))
-        self._draw(view, hint)
+        self._draw(view)
 
-        self._actions = view.list_buttons(MAX_BUTTONS, self.has_pixels)
+        self._actions = view.list_buttons(MAX_BUTTONS)
         for index, button in enumerate(self._buttons):
             button.display = index < len(self._actions)
         for button, action in zip(self._buttons, self._actions, strict=False):
@@ -84,24 +71,26 @@ class CheckPanel(Vertical):
                 button.refresh(layout=True)  # Otherwise, it keeps the width of its last label.
             button.set_class(action in view.main, "-main")
 
-    def _draw(self, view: CheckView, hint: str) -> None:
+    def _draw(self, view: CheckView) -> None:
         sketch = view.sketch
         if view.circle is not None:
             ring = Ring(view.circle, "", FILLS[Tone.ASK])
             sketch = replace(sketch, marks=replace(sketch.marks, rings=(ring,)))
-        needs_photo = view.circle is not None or sketch.marks.crosshair_px is not None
-        self.set_class(needs_photo, "-pointing")
+        # A diagram cannot show a fruit that has no ring.
+        is_pointing = view.circle is not None or sketch.marks.crosshair_px is not None
+        self.picture.needs_photo = is_pointing
+        self.set_class(is_pointing, "-pointing")
         title = format_day(sketch.shown.capture.day)
         if view.close_ups is not None:
             strip = StripSketch(view.close_ups, None, sketch)
-            self._picture.draw(strip)
-            set_titles(self._panel, strip.title, strip.units)
-        elif needs_photo:
-            self._photo.draw(sketch)
+            self.picture.draw(strip)
+            set_titles(self._panel, strip.title, strip.units if self.picture.can_show_strip else "")
+        elif is_pointing:
+            self.picture.draw(sketch)
             set_titles(self._panel, title, "Click, or use the arrow keys")
         else:
-            self._picture.draw(sketch)
-            set_titles(self._panel, f"{title}  {view.caption}", hint)
+            self.picture.draw(sketch)
+            set_titles(self._panel, f"{title}  {view.caption}", "↑↓ select a fruit")
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
         """Report the action of the button that was clicked."""

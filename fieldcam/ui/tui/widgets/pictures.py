@@ -2,19 +2,18 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache, partial
-from itertools import count
+from functools import partial
+from itertools import count, product
 from textwrap import wrap
 from typing import Any, cast
 
 import numpy as np
-from rich.color import Color, ColorType
-from rich.color_triplet import ColorTriplet
+from rich.color import ColorSystem
+from rich.console import COLOR_SYSTEMS
 from rich.segment import Segment
 from rich.style import Style
 from textual import work
 from textual.events import Click
-from textual.filter import ANSIToTruecolor, LineFilter
 from textual.geometry import Region
 from textual.message import Message
 from textual.strip import Strip
@@ -26,15 +25,15 @@ from fieldcam.report.photos import (
     Crop,
     Patch,
     Placed,
+    Ring,
     draw_rings,
     find_placed,
     list_extremes,
-    place_labels,
 )
 from fieldcam.types import DetectionRef, EntryId, ImageU8
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
+from fieldcam.ui.tui.appearance import FILLS, Appearance, ImageStyle, Tone
 from fieldcam.ui.tui.base_app import BaseApp
-from fieldcam.ui.tui.contrast import Readable
+from fieldcam.ui.tui.mosaic import Mosaic
 from fieldcam.ui.tui.pixels import encode_kitty, encode_sixel, erase_kitty
 from fieldcam.ui.tui.terminal import LINK, PROBE
 from fieldcam.ui.tui.widgets.sketch import (
@@ -46,8 +45,7 @@ from fieldcam.ui.tui.widgets.sketch import (
 )
 from fieldcam.ui.tui.widgets.strip import StripSketch
 
-LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
-"""A quantization to 32 levels per channel, so that cells repeat and can be cached."""
+LOADING = "Loading the picture."
 KITTY_CELL_PX = (8, 16)
 """The terminal scales these pictures, so no time is spent on the pixels of a sharp display."""
 COARSE_ZOOM = 2
@@ -65,6 +63,9 @@ class Drawn:
     strips: Sequence[Strip] = ()
     pixels: str | ImageU8 | None = None
     """An encoded picture, or an image for the framebuffer."""
+    mosaic: Mosaic | None = None
+    lines: Sequence[str] = ()
+    """The mosaic's encoded rows, or none if it only stands in for the next picture."""
     placed: Sequence[Placed] = ()
     crop: Crop | None = None
     """None if a click beside the rings means nothing."""
@@ -100,8 +101,11 @@ class Picture(Widget):
         capture: EntryId
         point_px: Point
 
-    def __init__(self, id: str) -> None:
+    def __init__(self, id: str, appearance: Appearance, needs_photo: bool) -> None:
         super().__init__(id=id)
+        self._appearance = appearance
+        self.needs_photo = needs_photo
+        """Whether a diagram will not do, however slow the link is."""
         self.sketch: Sketch | StripSketch | None = None
         self._drawn = Drawn()
         self._placeholder = ""
@@ -114,8 +118,23 @@ class Picture(Widget):
 
     @property
     def can_show_strip(self) -> bool:
-        """Whether it has the true pixels that a strip needs."""
+        """Whether it has the true pixels with which a strip says more than the whole photo."""
         return False
+
+    @property
+    def is_diagram(self) -> bool:
+        """Whether it shows only positions, for want of color or of a fast link."""
+        is_unwanted = LINK.is_slow or self._appearance.image_style is ImageStyle.NONE
+        return not self._appearance.color or (is_unwanted and not self.needs_photo)
+
+    @property
+    def mosaic(self) -> Mosaic | None:
+        """The cells that it shows, or None if it shows anything else."""
+        return self._drawn.mosaic
+
+    @property
+    def _owner(self) -> BaseApp[Any]:
+        return cast(BaseApp[Any], self.app)
 
     def draw(self, sketch: Sketch | StripSketch | None, placeholder: str = "") -> None:
         """Display a sketch, or for None the placeholder, redrawing only on a change."""
@@ -131,20 +150,26 @@ class Picture(Widget):
         raise NotImplementedError
 
     def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
-        """Draw a strip or, without true pixels, its fallback. This runs in a worker thread."""
-        if strip.fallback is None:
-            return Drawn(text=self._placeholder)
-        return self.prepare(strip.fallback, cells)
+        """Draw a strip. This runs in a worker thread."""
+        raise NotImplementedError
 
     def present(self, before: Drawn) -> None:
-        """Show the new drawing in place of the one `before`."""
-        self.refresh()
+        """Show the new drawing in place of the one `before`, if it differs."""
+        drawn = self._drawn
+        if (before.strips, before.text, before.mosaic) != (drawn.strips, drawn.text, drawn.mosaic):
+            self.refresh()
+        if LINK.needs_probe:
+            self._owner.write_pixels(PROBE, may_drop=True)
+
+    def continue_from(self, other: "Picture") -> None:
+        """Show another picture's mosaic, or else a text, until this one's sketch is drawn."""
+        self._show(Drawn(mosaic=other.mosaic, text=LOADING))
 
     def on_resize(self) -> None:
         """Draw the sketch for the new size. At its old size, it would cover other widgets."""
         if self.size != self._cells:
             self._cells = self.size
-            self._show(Drawn())
+            self.continue_from(self)
             self._redraw()
 
     def on_hide(self) -> None:
@@ -184,9 +209,9 @@ class Picture(Widget):
         self._is_outdated = self._in_progress is not None
         if self._is_outdated:
             return
-        if self.sketch is None or not all(self.size):
+        if self.sketch is None:
             self._show(Drawn(text=self._placeholder))
-        else:
+        elif all(self.size):
             self._in_progress = self.sketch
             self._draw(self.size)
 
@@ -199,10 +224,13 @@ class Picture(Widget):
         assert sketch is not None
         drawn = Drawn(text="This picture cannot be shown.")
         try:
-            if isinstance(sketch, StripSketch):
+            if not isinstance(sketch, StripSketch):
+                prepare = _draw_diagram if self.is_diagram else self.prepare
+                drawn = prepare(sketch, cells)
+            elif not self.is_diagram:
                 drawn = self.prepare_strip(sketch, cells)
-            else:
-                drawn = self.prepare(sketch, cells)
+            elif sketch.fallback is not None:
+                drawn = _draw_diagram(sketch.fallback, cells)
         except (OSError, ImageReadError) as error:
             drawn = Drawn(text=format_image_error(error))
         finally:
@@ -221,42 +249,32 @@ class Picture(Widget):
         self.present(before)
 
 
-class DiagramPicture(Picture):
-    """A diagram of the fruitlets and their tag, for terminals without graphics."""
-
-    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
-        """Put each fruitlet's number where it is, and a box where the tag is."""
-        marks = sketch.marks
-        columns, rows = cells
-        points = [*list_extremes(marks.rings), *(marks.tag.corners_px if marks.tag else ())]
-        if not points:
-            is_live = isinstance(sketch, LiveSketch)
-            return Drawn(text="No tag is in view." if is_live else "No fruitlets to show.")
-        crop = Crop.around(points, (columns, 2 * rows), 1.3 if marks.rings else 4.0)
-        grid = [[Segment(" ")] * columns for _ in range(rows)]
-        placed = list[Placed]()
-        if marks.tag is not None:
-            x, y = crop.to_picture(np.mean(marks.tag.corners_px, axis=0))
-            inside = f" {marks.tag.id} ".center(5)
-            for down, line in enumerate(("╭{}╮", "│{}│", "╰{}╯"), -1):
-                filling = "─" * len(inside) if down else inside
-                _write(grid, line.format(filling), (x, y + 2 * down), Style())
-        for ring in marks.rings:
-            x, y = crop.to_picture(ring.outline.center_px)
-            # One fruitlet may be right behind another, but each number must be readable.
-            places = ((x + across, y + down) for across in (0, 5, -5) for down in (0, 2, -2))
-            x, y = next(
-                (position for position in places if _is_free(position, placed, rows)), (x, y)
-            )
-            placed.append(Placed(ring, Patch(x, y, 1.5), Patch(x, y, 1.5)))
-            style = Style(color=ring.shown_color, bgcolor=INK, bold=True, reverse=True)
-            _write(grid, f"{'>' if ring.is_chosen else ' '}{ring.text:2}", (x, y), style)
-        return Drawn([Strip(line, columns).simplify() for line in grid], placed=placed)
-
-    def present(self, before: Drawn) -> None:
-        """Repaint only if the diagram has changed, which most live frames do not make it."""
-        if (before.strips, before.text) != (self._drawn.strips, self._drawn.text):
-            self.refresh()
+def _draw_diagram(sketch: Sketch, cells: Cells) -> Drawn:
+    """Put each fruitlet's number where it is, and a box where the tag is."""
+    marks = sketch.marks
+    columns, rows = cells
+    points = [*list_extremes(marks.rings), *(marks.tag.corners_px if marks.tag else ())]
+    if not points:
+        is_live = isinstance(sketch, LiveSketch)
+        return Drawn(text="No tag is in view." if is_live else "No fruitlets to show.")
+    crop = Crop.around(points, (columns, 2 * rows), 1.3 if marks.rings else 4.0)
+    grid = [[Segment(" ")] * columns for _ in range(rows)]
+    placed = list[Placed]()
+    if marks.tag is not None:
+        x, y = crop.to_picture(np.mean(marks.tag.corners_px, axis=0))
+        inside = f" {marks.tag.id} ".center(5)
+        for down, line in enumerate(("╭{}╮", "│{}│", "╰{}╯"), -1):
+            filling = "─" * len(inside) if down else inside
+            _write(grid, line.format(filling), (x, y + 2 * down), Style())
+    for ring in marks.rings:
+        x, y = crop.to_picture(ring.outline.center_px)
+        # One fruitlet may be right behind another, but each number must be readable.
+        places = ((x + across, y + down) for across in (0, 5, -5) for down in (0, 2, -2))
+        x, y = next((position for position in places if _is_free(position, placed, rows)), (x, y))
+        placed.append(Placed(ring, Patch(x, y, 1.5), Patch(x, y, 1.5)))
+        style = Style(color=ring.shown_color, bgcolor=INK, bold=True, reverse=True)
+        _write(grid, f"{'>' if ring.is_chosen else ' '}{ring.text:2}", (x, y), style)
+    return Drawn([Strip(line, columns).simplify() for line in grid], placed=placed)
 
 
 def _is_free(point: Point, placed: Sequence[Placed], rows: int) -> bool:
@@ -267,37 +285,6 @@ def _is_free(point: Point, placed: Sequence[Placed], rows: int) -> bool:
     return 0 <= y < 2 * rows and not is_taken
 
 
-class MosaicPicture(Picture):
-    """A photo in colored cells, with two pixels in each or, without half blocks, with one."""
-
-    def __init__(self, id: str, has_half_blocks: bool) -> None:
-        super().__init__(id)
-        self._has_half_blocks = has_half_blocks
-
-    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
-        """Render the photo at two pixels per cell, and write its labels as text."""
-        size = cells[0], 2 * cells[1]
-        image, crop = sketch.render(size)
-        canvas = Canvas(image)
-        draw_rings(canvas, sketch.marks.rings, crop, 1.0)
-        sketch.marks.draw_pointer(canvas, crop, 1.0)
-        image = canvas.to_array()
-        glyph = "▀" if self._has_half_blocks else " "
-        pairs = LEVELS[np.concatenate([image[::2], image[1::2]], axis=2)].tolist()
-        grid = [[_make_cell(glyph, *colors) for colors in row] for row in pairs]
-        placed = place_labels(sketch.marks.rings, crop, size, 3.0)
-        for label in placed:
-            style = Style(color=INK, bgcolor=label.ring.shown_color)
-            _write(grid, label.ring.text, (label.label.x, label.label.y), style)
-        return Drawn([Strip(line, cells[0]) for line in grid], placed=placed, crop=crop)
-
-    def get_line_filters(self) -> Sequence[LineFilter]:
-        """Return the line filters, without those for text, which are slow on a photo."""
-        return [
-            f for f in super().get_line_filters() if not isinstance(f, ANSIToTruecolor | Readable)
-        ]
-
-
 def _write(grid: list[list[Segment]], text: str, center: Point, style: Style) -> None:
     """Write text into rows of cells, centered on a picture pixel but always inside."""
     row = grid[min(max(int(center[1] / 2), 0), len(grid) - 1)]
@@ -305,29 +292,88 @@ def _write(grid: list[list[Segment]], text: str, center: Point, style: Style) ->
     row[first : first + len(text)] = [Segment(letter, style) for letter in text[: len(row)]]
 
 
-@lru_cache(8192)
-def _make_cell(glyph: str, *channels: int) -> Segment:
-    """Return a terminal cell from a glyph and six channels: foreground, background RGB."""
-    return Segment(glyph, Style.from_color(_make_color(*channels[:3]), _make_color(*channels[3:])))
+class MosaicPicture(Picture):
+    """A photo in colored cells. A ring would hide its fruit, so a label points at that instead."""
+
+    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
+        """Render the photo at two pixels per cell, and write its labels as text."""
+        image, crop = sketch.render((cells[0], 2 * cells[1]))
+        canvas = Canvas(image)
+        draw_rings(canvas, (ring for ring in sketch.marks.rings if not ring.text), crop, 1.0)
+        sketch.marks.draw_pointer(canvas, crop, 1.0)
+        mosaic = self._convert(canvas.to_array())
+        placed = _write_labels(mosaic, [ring for ring in sketch.marks.rings if ring.text], crop)
+        return Drawn(mosaic=mosaic, lines=mosaic.encode(), placed=placed, crop=crop)
+
+    def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
+        """Render a strip's close-ups, each under its fruitlet's number."""
+        image, cards = strip.render_coarse((cells[0], 2 * cells[1]))
+        mosaic = self._convert(image)
+        for number, card in cards.items():
+            mosaic.write(f" {number} ", int(card.x0), int(card.y0) // 2, INK, FILLS[Tone.GOOD])
+        return Drawn(mosaic=mosaic, lines=mosaic.encode(), cards=cards)
+
+    def _convert(self, image: ImageU8) -> Mosaic:
+        system = COLOR_SYSTEMS.get(self.app.console.color_system or "", ColorSystem.TRUECOLOR)
+        return Mosaic.from_image(image, system, self._appearance.image_style is ImageStyle.BLOCKS)
+
+    def present(self, before: Drawn) -> None:
+        """Send the mosaic to the terminal, unless Textual must paint it or what replaces it."""
+        x, y, width, _ = self.region
+        if not (self._drawn.lines and width and self.screen.is_active):
+            super().present(before)
+            return
+        rows = enumerate(self._drawn.lines, y + 1)
+        text = "".join(f"\x1b[{row};{x + 1}H{line}" for row, line in rows)
+        may_drop = isinstance(self.sketch, LiveSketch)
+        self._was_dropped = not self._owner.write_pixels(f"\x1b7{text}\x1b[0m\x1b8", may_drop)
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        """Return the mosaic's rows, without the filters for text, which are slow on a photo."""
+        if self.mosaic is None or not all(self.size):
+            return super().render_lines(crop)
+        mosaic = self.mosaic.stretch(*self.size)
+        return [mosaic.to_strip(row).crop(crop.x, crop.right) for row in crop.line_range]
 
 
-@lru_cache(4096)
-def _make_color(*values: int) -> Color:
-    # `Color.from_triplet` formats a name for each color, which triples the total time.
-    return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
+def _write_labels(mosaic: Mosaic, rings: Sequence[Ring], crop: Crop) -> list[Placed]:
+    """Write each ring's label to the left or the right of its fruit, where it covers least."""
+    rows, columns = mosaic.glyphs.shape
+    fruits = [
+        Patch(*crop.to_picture(ring.outline.center_px), ring.outline.major_px / 2 / crop.scale)
+        for ring in rings
+    ]
+    covered = fruits.copy()
+    placed = []
+    for ring, fruit in zip(rings, fruits, strict=True):
+        if not (0 <= fruit.x < columns and 0 <= fruit.y < 2 * rows):
+            continue
+        reach = (len(ring.text) + 3) / 2
+        outward = 1 if fruit.x > columns / 2 else -1  # The stalks are on the other side.
+        overlaps = {}
+        for down, side in product((0, -1, 1), (outward, -outward)):
+            row = min(max(int(fruit.y / 2) + down, 0), rows - 1)
+            x = min(max(fruit.x + side * (fruit.radius + reach + 0.5), reach), columns - reach)
+            label = Patch(x, 2 * row + 1, 1.0, reach - 1)
+            overlaps[label] = sum(max(-label.measure_gap(patch), 0.0) for patch in covered)
+        label = min(overlaps, key=overlaps.__getitem__)
+        covered.append(label)
+        placed.append(Placed(ring, fruit, label))
+        text = f" {ring.text} ▶" if label.x < fruit.x else f"◀ {ring.text} "
+        colors = (ring.shown_color, INK) if ring.is_minor else (INK, ring.shown_color)
+        mosaic.write(text, round(label.x - reach), int(label.y) // 2, *colors)
+    return placed
 
 
-class PixelPicture(DiagramPicture):
-    """A picture in true pixels, or the diagram while the link to the terminal is slow.
+class PixelPicture(Picture):
+    """A picture in true pixels.
 
     Textual draws only blank cells here. Pictures go to the terminal directly, so that video does
     not flicker, and are sent again whenever Textual has painted over them.
     """
 
-    def __init__(self, id: str, appearance: Appearance, needs_photo: bool = False) -> None:
-        super().__init__(id)
-        self._needs_photo = needs_photo
-        self._appearance = appearance
+    def __init__(self, id: str, appearance: Appearance, needs_photo: bool) -> None:
+        super().__init__(id, appearance, needs_photo)
         self._image_id = next(_image_ids)
         self._is_kitty = appearance.image_style is ImageStyle.KITTY
         self._true_cell_px = KITTY_CELL_PX if self._is_kitty else appearance.cell_px
@@ -345,18 +391,16 @@ class PixelPicture(DiagramPicture):
 
     def _rescale(self, cell_px: tuple[int, int]) -> None:
         self._true_cell_px = cell_px
-        self._show(Drawn())
+        self.continue_from(self)
         self._redraw()
 
     @property
     def can_show_strip(self) -> bool:
         """Whether the link to the terminal is fast enough for pixels."""
-        return not self._is_too_slow
+        return not self.is_diagram
 
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Render and encode the picture with all its marks."""
-        if self._is_too_slow:
-            return super().prepare(sketch, cells)
         zoom = COARSE_ZOOM if isinstance(sketch, LiveSketch) and sketch.is_coarse else 1
         width_px, height_px = self._measure_px(cells)
         size = width_px // zoom, height_px // zoom
@@ -366,8 +410,6 @@ class PixelPicture(DiagramPicture):
 
     def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
         """Render and encode a strip in the theme's colors."""
-        if self._is_too_slow:
-            return super().prepare_strip(strip, cells)
         line_px = self._true_cell_px[1]
         image, cards = strip.render(self._measure_px(cells), line_px, self.app.theme_variables)
         return Drawn(pixels=self._encode(image, cells), cards=cards)
@@ -390,8 +432,6 @@ class PixelPicture(DiagramPicture):
         self.cell_px = Picture.cell_px if self._drawn.strips else self._true_cell_px
         if self._drawn.pixels is None and before.pixels is None:
             super().present(before)
-            if LINK.needs_probe:
-                self._owner.write_pixels(PROBE, may_drop=True)
         elif self._drawn.pixels is None or before.pixels is None:
             self._erase()
             self.refresh()
@@ -417,7 +457,7 @@ class PixelPicture(DiagramPicture):
         (x, y, width, _) = self.region
         if pixels is None or not width or not self.screen.is_active:
             return
-        if self._is_too_slow:
+        if self.is_diagram:
             self._redraw()
         elif isinstance(pixels, str):
             placed = f"\x1b7\x1b[{y + 1};{x + 1}H{pixels}\x1b8"
@@ -435,19 +475,8 @@ class PixelPicture(DiagramPicture):
 
     on_hide = on_unmount = _erase
 
-    @property
-    def _is_too_slow(self) -> bool:
-        return LINK.is_slow and not self._needs_photo
-
-    @property
-    def _owner(self) -> BaseApp[Any]:
-        return cast(BaseApp[Any], self.app)
-
 
 def create_picture(appearance: Appearance, id: str, needs_photo: bool = False) -> Picture:
-    """Create the best view for a terminal. Without pixels, a mosaic is the last resort."""
-    if appearance.image_style.has_pixels:
-        return PixelPicture(id, appearance, needs_photo)
-    if needs_photo:
-        return MosaicPicture(id, appearance.image_style is ImageStyle.BLOCKS)
-    return DiagramPicture(id)
+    """Create the best picture for a terminal. `needs_photo` is as in `Picture`."""
+    kind = PixelPicture if appearance.image_style.has_pixels else MosaicPicture
+    return kind(id, appearance, needs_photo)

@@ -22,10 +22,10 @@ from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.tui.appearance import Appearance, Tone
-from fieldcam.ui.tui.text.walk import Band, format_picture_hint, format_views
+from fieldcam.ui.tui.text.walk import Band, format_views
 from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.ui.tui.widgets.basic import Cell, PlainText, Table, resolve_style, set_titles, titled
-from fieldcam.ui.tui.widgets.pictures import create_picture
+from fieldcam.ui.tui.widgets.pictures import LOADING, create_picture
 from fieldcam.ui.tui.widgets.sketch import LiveSketch, PhotoSketch, sketch_photo
 
 _Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
@@ -186,7 +186,7 @@ class ScanPanel(Horizontal):
 
     def __init__(self, appearance: Appearance) -> None:
         super().__init__()
-        self._main = create_picture(appearance, "main")
+        self.picture = create_picture(appearance, "main")
         self._side = create_picture(appearance, "side")
         self._main_panel = Container(id="main-panel")
         self._side_panel = Container(id="side-panel")
@@ -196,7 +196,7 @@ class ScanPanel(Horizontal):
     def compose(self) -> ComposeResult:
         """Yield the panels. The map of directions takes the place of the small photo."""
         with titled(self._main_panel, "Photo"):
-            yield self._main
+            yield self.picture
             yield PlainText(id="range")
         with Vertical(id="right"):
             yield titled(self.table, "Fruitlets")
@@ -204,8 +204,8 @@ class ScanPanel(Horizontal):
                 yield self._side
             yield titled(self._map, "Directions")
 
-    def show(self, view: WalkView, is_watched: bool) -> None:
-        """Display a scan. If the viewfinder `is_watched`, it needs no hint."""
+    def show(self, view: WalkView) -> None:
+        """Display a scan."""
         state = view.state
         band = view.band
         photo = view.photo
@@ -217,17 +217,15 @@ class ScanPanel(Horizontal):
         if view.live is not None:
             main = _add_badge(view.live, band)
             title = "Live"
-        self._main.draw(main, "Waiting for the camera.")
-        has_picture = self._main.can_show_strip or is_watched
-        picture_hint = "" if has_picture else format_picture_hint(self.screen.has_class("-wide"))
-        set_titles(self._main_panel, title, picture_hint)
+        self.picture.draw(main, "Waiting for the camera.")
+        set_titles(self._main_panel, title)
         self.query_one("#range", PlainText).update(format_range(view.gauge))
         if view.last is not None:
             self._side.draw(sketch_photo(view.last, Tone.BUSY))
             set_titles(self._side_panel, f"Last visit, {format_day(view.last.capture.day)}")
         elif view.live is None:
             is_loading = state.fruitlets.compared_with is not None
-            self._side.draw(None, "" if is_loading else "There is no earlier photo.")
+            self._side.draw(None, LOADING if is_loading else "There is no earlier photo.")
             set_titles(self._side_panel, "Last visit")
         else:
             # Drawing each view as it is saved would delay the list.

@@ -45,8 +45,14 @@ from fieldcam.ui.tui.appearance import FILLS, Tone
 from fieldcam.workflows.walk.messages import Previewed
 
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
-LIVE_FIELD_MM = 210.0
-"""The width that the live preview shows in the middle of the working range."""
+LIVE_FIELD_MM = 125.0, 210.0
+"""The least and the greatest width of the live picture, in the middle of the working range."""
+MAX_MM_PER_PIXEL = 1.9
+"""A fruitlet needs about five pixels to be recognized, so a small picture shows less."""
+COARSE_PX = 200
+"""A picture with a shorter width is cropped to its rings."""
+CLOSE_MARGIN, CLOSE_FIELD_MM = 1.3, 45.0
+"""The size of that crop relative to the rings' extent, and its least height."""
 Window = tuple[Point, float]
 """The center and the side of a square part of a photo, in image pixels."""
 CHECK_FIELD_MM = 100.0
@@ -55,6 +61,8 @@ CHECK_MARGIN = 1.1
 STALK_MM = 20.0
 """The room around each ring, in which the stalks show whether the fruit has one spur."""
 TYPICAL_MM = 8.0
+UNLISTED = "+"
+"""The label of a fruit that is near the cluster, and not on its list."""
 BADGE_ROUNDNESS = 0.22
 FRAME_SIDE, FRAME_CORNER = 0.6, 0.08
 """The frame in which to keep the cluster and its corners, as fractions of the shorter side."""
@@ -126,17 +134,32 @@ class PhotoSketch:
     shown: DisplayedCapture
     marks: Marks
     window: Window | None = None
-    """The part that must be visible. None shows all rings."""
+    """The part that must be visible. None shows all rings, and so does a coarse picture."""
+    is_in_doubt: bool = True
+    """Whether a coarse picture must also have room for the fruit that is not listed."""
 
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
-        return self.shown.files, self.shown.result is None, self.marks, self.window
+        return (
+            self.shown.files,
+            self.shown.result is None,
+            self.marks,
+            self.window,
+            self.is_in_doubt,
+        )
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
         whole = load_raw_image(self.shown.files)
-        if self.window is not None:
+        rings = [ring for ring in self.marks.rings if ring.text]
+        if not self.is_in_doubt:
+            rings = [ring for ring in rings if ring.text != UNLISTED or ring.is_chosen]
+        if size[0] < COARSE_PX and rings and self.marks.crosshair_px is None:
+            crop = Crop.around(list_extremes(rings), size, CLOSE_MARGIN)
+            side_px = max(crop.scale * min(size), estimate_width_px(self.shown, CLOSE_FIELD_MM))
+            crop = Crop.centered((crop.to_image(size[0] / 2, size[1] / 2), side_px), size)
+        elif self.window is not None:
             crop = Crop.centered(self.window, size)
         elif self.marks.rings:
             crop = Crop.around(list_extremes(self.marks.rings), size)
@@ -170,7 +193,8 @@ class LiveSketch:
         field_px = np.inf
         if (camera := self.frame.cue.seen.calibration) is not None:
             step = camera.width_px / image.shape[1]
-            field_px = LIVE_FIELD_MM * camera.px_per_mm(camera.working_range.interpolate_mm(0.45))
+            field_mm = float(np.clip(MAX_MM_PER_PIXEL * max(size), *LIVE_FIELD_MM))
+            field_px = field_mm * camera.px_per_mm(camera.working_range.interpolate_mm(0.45))
         center, crop = _render_center(image, step, size, field_px)
         return as_rgb(brighten(center, image)), crop
 
@@ -255,7 +279,9 @@ def mark_list(
     for fruitlet in list_unlisted(shown, listed):
         outline = fruitlet.get_outline()
         is_chosen = DetectionRef(shown.id, fruitlet.id) == chosen
-        yield Ring(outline, "+", FILLS[Tone.PLAIN], outline.center_px, not is_chosen, is_chosen)
+        yield Ring(
+            outline, UNLISTED, FILLS[Tone.PLAIN], outline.center_px, not is_chosen, is_chosen
+        )
     yield from mark_expected(shown, listed)
 
 

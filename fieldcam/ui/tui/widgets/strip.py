@@ -2,13 +2,21 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from math import ceil
 
-from fieldcam.report.canvas import Rect, Size
+import numpy as np
+from PIL import Image
+
+from fieldcam.report.canvas import INK, Canvas, Rect, Size
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.best_views import VisitComparison
-from fieldcam.season.queries.strips import draw_comparison
+from fieldcam.season.queries.strips import draw_close_up, draw_comparison
 from fieldcam.types import ImageU8
 from fieldcam.ui.tui.widgets.sketch import PhotoSketch
+
+GAP_PX = 2
+SHARP_PX = 128
+"""A coarse tile is reduced from this size, so that its ring does not hide the fruit."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -42,3 +50,26 @@ class StripSketch:
     ) -> tuple[ImageU8, dict[int, Rect]]:
         """Read the photos, and return what `draw_strip` does, in a theme's colors."""
         return draw_comparison(self.comparison, size, line_px, colors, self.chosen)
+
+    def render_coarse(self, size: Size) -> tuple[ImageU8, dict[int, Rect]]:
+        """Return what `render` does without any captions, for a picture of very few pixels."""
+        pairs = self.comparison.pairs
+        tiles = 1 if self.comparison.day_before is None else 2
+        sides_px = {}
+        for columns in range(1, len(pairs) + 1):
+            rows = ceil(len(pairs) / columns)
+            sides_px[columns] = min((size[0] // columns - GAP_PX) // tiles, size[1] // rows)
+        columns = max(sides_px, key=sides_px.__getitem__)
+        side_px = max(sides_px[columns], 1)
+        canvas = Canvas.blank(size, INK)
+        cards = {}
+        for index, pair in enumerate(pairs):
+            row, column = divmod(index, columns)
+            x = column * (tiles * side_px + GAP_PX)
+            y = row * side_px
+            for offset, visit in enumerate((pair.before, pair.now)[-tiles:]):
+                sharp = Image.fromarray(draw_close_up(self.comparison, visit, SHARP_PX))
+                tile = np.asarray(sharp.resize((side_px, side_px)))
+                canvas.paste(tile, (x + offset * side_px, y))
+            cards[pair.now.row.number] = Rect(x, y, x + tiles * side_px, y + side_px)
+        return canvas.to_array(), cards
