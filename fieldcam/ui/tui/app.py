@@ -304,6 +304,8 @@ class FieldcamApp(BaseApp[None]):
             return False
         if action == "viewfinder" and self.viewfinder is not None and self.viewfinder.is_on:
             return True  # It must be possible to switch it off.
+        if action == "browser":
+            return self.viewfinder is not None
         if action == "pause":
             pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
             return bool(pages) and isinstance(pages[-1], WalkScreen)
@@ -383,6 +385,11 @@ class FieldcamApp(BaseApp[None]):
         """Offer to show the walk on a phone or in this computer's browser."""
         if self.viewfinder is not None:
             self.viewfinder.show_menu()
+
+    def action_browser(self) -> None:
+        """Show the walk or the check in this computer's browser."""
+        if self.viewfinder is not None:
+            self.viewfinder.show_in_browser()
 
     def _refresh_viewfinder(self) -> None:
         if self.viewfinder is not None:

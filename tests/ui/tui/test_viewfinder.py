@@ -285,7 +285,7 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("LC_ALL", "C.UTF-8")
-    networks = {"127.100.100.100": "usb0"}
+    networks = {"127.100.100.100": "usb0", "127.100.100.101": "wlan0"}
     monkeypatch.setattr("fieldcam._util.system.list_network_addresses", lambda: networks)
 
     async def script(driven: AppDriver) -> None:
@@ -304,8 +304,10 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
                 while (content := await page.receive()) and content.headline != "○ AIM":
                     pass
                 assert driven.title == "Walk" and BrowserPairing(tmp_path).browser
+                await driven.press("b", "enter")  # A presentation remote sends both.
+                assert driven.title == "Walk" and not viewfinder.link
                 await driven.press("f9", "down", "enter")
-                assert viewfinder.link.startswith(f"http://{LOOPBACK}:")
+                assert viewfinder.link.startswith("http://127.100.100.101:")
                 await driven.press("escape")  # Nobody has used that link.
                 assert viewfinder.link == link
                 driven.app.has_camera = False
@@ -327,13 +329,35 @@ def test_code_can_be_inverted_for_a_light_terminal(
     link = f"http://{host}:8765/p/0123456789abcdefghij-_"
 
     async def script(driven: AppDriver) -> None:
-        await driven.app.push_screen(LinkDialog(lambda: link, is_for_phone=True))
+        await driven.app.push_screen(LinkDialog(lambda: link))
         await driven.press("i")
         lines = [line.ljust(SMALL[0]) for line in driven.text.splitlines()]
         is_inked = [[cell in half for cell in line] for line in lines for half in ("▀█", "▄█")]
         screenshot = np.where(is_inked, 0, 255).astype(np.uint8).repeat(8, 0).repeat(8, 1)
         assert cv2.QRCodeDetectorAruco().detectAndDecode(screenshot)[0] == link
         assert link in driven.read("#link").replace(" ", "")
+
+    drive(SMALL, script)
+
+
+def test_one_key_opens_the_browser_while_the_walk_goes_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened: list[str] = []
+    monkeypatch.setattr("fieldcam._util.system.open_in_browser", opened.append)
+
+    async def script(driven: AppDriver) -> None:
+        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        await driven.send(AIM)
+        with closing(viewfinder):
+            await driven.press("b")
+            assert driven.title == "Walk" and driven.walk.preview == "automatic"
+            (link,) = opened
+            assert link.startswith(f"http://{LOOPBACK}:") and link in driven.read("#viewfinder")
+            async with pair_client(link) as page:
+                while (content := await page.receive()) and content.headline != "○ AIM":
+                    pass
+                assert content is not None
 
     drive(SMALL, script)
 

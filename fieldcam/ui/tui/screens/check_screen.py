@@ -55,6 +55,7 @@ CHECK_BINDINGS = [
         Binding("up", "move(0, -1)", "Previous fruitlet", show=False, tooltip="Previous fruit"),
         Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
         Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
+        Binding("b", "app.browser", "Browser", tooltip="Sharp picture in the browser"),
     )
 ]
 CHECK_GROUP = "check"

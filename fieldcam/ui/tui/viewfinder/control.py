@@ -15,6 +15,7 @@ from fieldcam._util import system
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, NoticeDialog
+from fieldcam.ui.tui.dialogs.walk import WalkQuestion
 from fieldcam.ui.tui.keys import format_menu_hint
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
 
 HEARTBEAT_S = 0.4
 """The UI thread sends the heartbeat, so that the page also notices an app that is frozen."""
+UNPAIR_QUESTION = "Show the walk in this computer's browser instead of on the phone?"
 
 
 class Viewfinder:
@@ -161,7 +163,7 @@ class Viewfinder:
         choices: dict[str, Callable[[], None]] = {}
         for host, interface in networks.items():
             choices[f"On a phone, through {interface} ({host})"] = partial(self._pair, host)
-        choices["On this computer"] = partial(self._pair, LOOPBACK)
+        choices["On this computer"] = self.show_in_browser
         if self._server is not None:
             choices["Switch it off"] = self._switch_off
         advice = "The page is not encrypted, so use USB tethering or your own hotspot."
@@ -179,19 +181,40 @@ class Viewfinder:
         question = f"Where should the viewfinder open?\n{advice}"
         self._app.push_screen(ChoiceDialog(question, list(choices)), run_choice)
 
-    def _pair(self, host: str) -> None:
-        """Serve on a host, and show a new link until a browser uses it."""
+    def show_in_browser(self) -> None:
+        """Open the page in this computer's browser, after asking if that would unpair a phone."""
+
+        def open_page(is_wanted: bool | None) -> None:
+            if not is_wanted:
+                return
+            try:
+                self._serve(LOOPBACK)
+            except InputError as error:
+                self._app.push_screen(NoticeDialog([str(error)]))
+                return
+            self.refresh()
+            open_link = partial(system.open_in_browser, self.link)
+            self._app.run_worker(open_link, description="browser", thread=True)
+
+        paired = self._pairing.browser
+        if paired is None or paired.address.host == LOOPBACK:
+            open_page(True)
+        else:
+            self._app.push_screen(WalkQuestion(UNPAIR_QUESTION), open_page)
+
+    def _serve(self, host: str) -> None:
+        """Serve on a host with a new link, on the usual port if that is free."""
         port = DEFAULT_PORT if self._server is None else self._server.address.port
         try:
             self.open(ListenAddress(host, port))
         except InputError:
             self.open(ListenAddress(host, 0))
         self.resume()
-        dialog = LinkDialog(lambda: self.link, is_for_phone=host != LOOPBACK)
-        self._app.push_screen(dialog, lambda _: self._return_to_paired())
-        if host == LOOPBACK:
-            open_link = partial(system.open_in_browser, self.link)
-            self._app.run_worker(open_link, description="browser", thread=True)
+
+    def _pair(self, host: str) -> None:
+        """Serve on a host, and show a new link until a phone uses it."""
+        self._serve(host)
+        self._app.push_screen(LinkDialog(lambda: self.link), lambda _: self._return_to_paired())
 
     def _return_to_paired(self) -> None:
         """Serve the paired browser again, if nobody used the link for another address."""

@@ -72,11 +72,10 @@ class LinkDialog(PromptDialog[None]):
     BINDINGS: ClassVar[list[BindingType]] = [Binding("i", "invert", "Invert")]
     hint = "esc Back"
 
-    def __init__(self, get_link: Callable[[], str], is_for_phone: bool) -> None:
+    def __init__(self, get_link: Callable[[], str]) -> None:
         """Create the dialog. `get_link` returns an empty string once the link is invalid."""
         super().__init__()
         self._get_link = get_link
-        self._is_for_phone = is_for_phone
         self._is_inverted = False
 
     def body(self) -> ComposeResult:
@@ -84,9 +83,7 @@ class LinkDialog(PromptDialog[None]):
         link = self._get_link()
         appearance = cast(BaseApp[None], self.app).appearance
         has_pixels = appearance.image_style.has_pixels
-        if not self._is_for_phone:
-            yield PlainText(f"If no browser opens, open this link yourself.\n{VALIDITY}\n")
-        elif not (has_pixels or has_utf8(os.environ)):
+        if not (has_pixels or has_utf8(os.environ)):
             yield PlainText(f"Type this link into the phone's browser.\n{VALIDITY}\n")
         else:
             steps = f"Scan this code with the phone's camera.\n\n{VALIDITY}"
