@@ -9,8 +9,11 @@ from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
+from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
@@ -80,6 +83,22 @@ def forecast_block(
     return summarize_forecast(
         report, tuple(_iter_notes(season)), season.is_simulated, trees, strips
     )
+
+
+def estimate_cutoff(season: StoredSeason, day: date) -> float | None:
+    """Return the forecast's cutoff in mm/day for the visit on a day, which may be unfinished.
+
+    Returns None until that visit has the `REFERENCE_COUNT` growth rates that a reference needs.
+    """
+    scans = season.visits[day].scans if day in season.visits else ()
+    rows = (row for scan in scans for row in season.load_list(scan.tag_id, day).fruitlets)
+    if sum(row.rate_mm_per_day is not None for row in rows) < REFERENCE_COUNT:
+        return None
+    try:
+        forecast = compute_forecast(build_record(season, load_clusters(season)), end=day)
+    except InputError:  # The visits may be too close together.
+        return None
+    return None if forecast.reference is None else forecast.reference.cutoff_mm_per_day
 
 
 def load_clusters(

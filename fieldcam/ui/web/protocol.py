@@ -65,6 +65,8 @@ class PageRow:
     detail: str
     token: str
     pictures: tuple[PagePicture, ...] = ()
+    speed: str = ""
+    """The word "fast" or "slow", by the block's provisional cutoff, or empty if that is unknown."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -39,7 +39,12 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
         yield replace(OpenVisit(store, visit).build_state(), free_bytes=72 * 10**9)
 
 
-def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> None:
+def test_a_fruitlet_has_the_same_number_on_every_screen(
+    state: WalkState, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Large digits cannot be read as text, so none may fit.
+    monkeypatch.setattr("fieldcam.ui.tui.widgets.scan.DIGIT_LINES", LARGE[1])
+
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         for keys in ((), ("v",), ("escape", "m")):

@@ -133,7 +133,7 @@ def test_map_shows_each_direction_that_has_a_view(tmp_path: Path, size: tuple[in
         )
         assert top[1] == front[1] and right[0] == front[0] and low[1] > front[1]
         assert lines[front[0]].strip().startswith("+")
-        assert "Directions" in driven.text and "12.0" in driven.text
+        assert "Directions" in driven.text and driven.text.count("+0.50") == 4
         check_nothing_is_cut_off(driven)
         views = driven.text.count("■")
         longer = replace(cue, coverage=Coverage((-55.0, 0.0), (*views_deg, (40.0, -22.0))))

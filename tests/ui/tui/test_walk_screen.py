@@ -386,13 +386,14 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
             await driven.send(state := view.build_state())
             while cast(WalkScreen, driven.app.screen).check.is_busy:
                 await driven.press("escape")
-            rows = re.findall(
-                r"\d+ (\d+\.\d|\N{EN DASH} fallen|\N{EN DASH})",
+            rows = re.findall(  # Large digits have their unit beside them.
+                r"(\d+ \d+\.\d|(?<!# )mm(?!/)|\N{EN DASH} fallen|\N{EN DASH})",
                 driven.read(f"#{get_table(driven).id}"),
             )
-            sized, on_tree = sum("." in e for e in rows), sum("fallen" not in e for e in rows)
+            sized = sum("\N{EN DASH}" not in row for row in rows)
+            on_tree = sum("fallen" not in row for row in rows)
             assert len(rows) == len(state.fruitlets.fruitlets)
-            tallies.add(tally := driven.read("#tally").removesuffix(" so far"))
+            tallies.add(tally := re.sub(r"(\d+) sized", r"\1 of \1", driven.read("#tally")))
             assert tally == (f"{sized} of {on_tree}" if state.fruitlets.used else "")
 
     with revisited(tmp_path) as cluster:
@@ -424,7 +425,7 @@ def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> Non
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, later(ring()), TURNED)
         listed = cluster.state.fruitlets
-    assert format_tally(replace(listed, next_step=NextStep.LEFT)) == "6 of 6 so far"
+    assert format_tally(replace(listed, next_step=NextStep.LEFT)) == "6 sized"
     assert format_tally(replace(listed, next_step=NextStep.DONE)) == "6 of 6"
 
 
@@ -439,9 +440,9 @@ def test_full_count_is_provisional_while_views_are_to_come(tmp_path: Path) -> No
         await driven.send(done)
         assert driven.read("#tally") == "5 of 5"
         await driven.send(waiting)
-        assert driven.read("#tally") == "5 of 5 so far"
+        assert driven.read("#tally") == "5 sized"
         await driven.send(done, live_frame(Guide.CIRCLE))
-        assert driven.read("#tally") == "5 of 5 so far"
+        assert driven.read("#tally") == "5 sized"
 
     drive(SMALL, script)
 

@@ -14,6 +14,7 @@ from fieldcam._util.text import format_count
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.checks import ListPhotos, load_next_check
+from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.base_app import REPEAT_S
@@ -73,11 +74,28 @@ class CheckingPage(Page):
         """What the check shows, or None if the screen shows something else."""
         self._report_change = on_change
         self._viewfinder_line = PlainText(id="viewfinder")
+        self.cutoff_mm_per_day: float | None = None
+        """The block's provisional cutoff on the day that is shown, if it has one."""
+        self._cutoff_for: tuple[object, date | None] = None, None
+        """The season and the day of the last request for that."""
         self._last_press: tuple[Control | None, float] = None, -math.inf
 
     def redraw(self) -> None:
         """Show the state and the check as they are now."""
         raise NotImplementedError
+
+    def request_cutoff(self, state: WalkState, day: date) -> None:
+        """Compute the cutoff in the background. That of the same day stays meanwhile."""
+
+        def show(cutoff_mm_per_day: float | None) -> None:
+            self.cutoff_mm_per_day = cutoff_mm_per_day
+            self.redraw()
+
+        if day != self._cutoff_for[1]:
+            self.cutoff_mm_per_day = None
+        if (state.season, day) != self._cutoff_for:
+            self._cutoff_for = state.season, day
+            self.load_in_background(partial(estimate_cutoff, state.season, day), show, "cutoff")
 
     def show_viewfinder(self, status: str) -> None:
         """Show the viewfinder's status, if it has one."""
@@ -92,7 +110,7 @@ class CheckingPage(Page):
         panel = self.query_one(CheckPanel)
         panel.display = view is not None
         if view is not None:
-            panel.show(view, self._find_key)
+            panel.show(view, self._find_key, self.cutoff_mm_per_day)
 
     def _find_key(self, control: Control) -> str:
         return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
@@ -224,6 +242,8 @@ class CheckScreen(CheckingPage):
         self.unchecked = unchecked
         if photos is not None:
             self.scan = photos.shown.tag_id, photos.shown.day
+        if photos is not None and self.state is not None:
+            self.request_cutoff(self.state, photos.shown.day)
         self.check.show(photos, is_at_tree=False)
         self.redraw()
 

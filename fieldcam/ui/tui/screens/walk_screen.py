@@ -183,6 +183,8 @@ class WalkScreen(RoutePage, CheckingPage):
         if state.camera is CameraState.LOST:
             self._frame = None  # An old frame must not appear to be live.
         self.redraw()
+        if self.view is not None and not (self.view.awaits_views or state.waiting):
+            self.request_cutoff(state, state.day)  # A loop and its analysis need the cores.
         loaded = self._loaded_for
         is_loaded = loaded and loaded.tag_id == state.tag_id and loaded.season is state.season
         if state.tag_id is not None and not is_loaded and not (self.last and state.shown):
@@ -285,7 +287,7 @@ class WalkScreen(RoutePage, CheckingPage):
             new.continue_from(old)
             scan_panel.display = check is None
         if check is None:
-            scan_panel.show(view)
+            scan_panel.show(view, self.cutoff_mm_per_day)
         offered = check is None, view.can_check, state.shown is None
         if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
             self._offered = offered

@@ -1,6 +1,7 @@
 """The words of a check: why a list needs one, and what confirming it says."""
 
 from datetime import date
+from enum import StrEnum
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.checks import format_numbers
@@ -27,6 +28,20 @@ DISAGREEMENTS = {
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
 LINK_QUESTION = "Is the ringed fruit in both pictures one cluster?"
+
+
+class Speed(StrEnum):
+    """How a fruitlet's growth rate compares with its block's provisional cutoff."""
+
+    FAST = "fast"
+    SLOW = "slow"
+
+
+def classify_rate(row: ListedFruitlet, cutoff_mm_per_day: float | None) -> Speed | None:
+    """Return a fruitlet's speed, or None if it has no certain rate or the block no cutoff."""
+    if row.rate_mm_per_day is None or row.may_be is not None or cutoff_mm_per_day is None:
+        return None
+    return Speed.FAST if row.rate_mm_per_day > cutoff_mm_per_day else Speed.SLOW
 
 
 def format_reason(listed: FruitletList) -> str:
@@ -100,5 +115,5 @@ def format_tally(listed: FruitletList, has_dots: bool = False, awaits_views: boo
     sized = listed.count(Presence.SIZED)
     dots = f"{'● ' * sized}{'○ ' * (listed.on_tree - sized)} " if has_dots else ""
     if 0 < sized == listed.on_tree and (awaits_views or listed.next_step.is_move):
-        return f"{dots}{sized} of {sized} so far"  # Otherwise, the scan would look finished.
+        return f"{dots}{sized} sized"  # Otherwise, the scan would look finished.
     return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""

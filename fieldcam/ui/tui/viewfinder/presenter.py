@@ -34,6 +34,7 @@ from fieldcam.ui.tui.screens.base import FullScreen, format_place
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text import walk as text
+from fieldcam.ui.tui.text.check import classify_rate
 from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.walk_view import WalkView
@@ -332,7 +333,8 @@ class PagePresenter:
                 self.screen.run_in_check, partial(self.screen.check.select, row.number)
             )
             token = self._offer("Select", select, (view.subject, row.number)).token
-            shown = replace(_format_row(row, view.listed), token=token)
+            speed = classify_rate(row, self.screen.cutoff_mm_per_day) or ""
+            shown = replace(_format_row(row, view.listed), token=token, speed=speed)
             if view.close_ups is not None or view.chosen is not None:
                 shown = replace(shown, pictures=self._list_close_ups(photos.comparison, row.number))
             rows.append(shown)

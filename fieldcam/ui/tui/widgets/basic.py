@@ -28,8 +28,9 @@ STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000
 WIDE_COLUMNS = 110
 """The width from which screens use their wide layout."""
-Cell = str | tuple[str, str]
+Line = str | tuple[str, str]
 """Text, optionally with a style that may name a color of the theme, such as "bold $success"."""
+Cell = Line | list[Line]
 
 
 def resolve_style(style: str, colors: Mapping[str, str]) -> str:
@@ -100,7 +101,10 @@ class Table(DataTable[Text], can_focus=False):
     def __init__(self, id: str) -> None:
         super().__init__(id=id, cursor_type="row", show_cursor=False)
         self.cell_size = 0, 1
-        """The least width of the columns after the first, and the height of the rows."""
+        """The least width of the columns after the first, and the height of the rows.
+
+        With a height of 0, each row is as high as its text.
+        """
         self._content: tuple[Sequence[str], Sequence[Sequence[Cell]]] = (), ()
         self._shape: object = None
         """What the table's size depended on when it was last built."""
@@ -144,7 +148,9 @@ class Table(DataTable[Text], can_focus=False):
             column = title, *(row[index] for row in texts)
             width = max(cell_len(line) for text in column for line in text.plain.split("\n"))
             widths.append(max(width, self.cell_size[0]) if index else width)
-        shape = list(headings), widths, len(rows), self.cell_size
+        lines = [max(text.plain.count("\n") for text in row) + 1 for row in texts]
+        heights = [self.cell_size[1] or count for count in lines]
+        shape = list(headings), widths, heights
         if shape == self._shape:  # Replacing the rows would lay out the whole screen again.
             for row_index, row in enumerate(texts):
                 for column_index, text in enumerate(row):
@@ -155,14 +161,16 @@ class Table(DataTable[Text], can_focus=False):
         self.clear(columns=True)
         for title, width in zip(titles, widths, strict=True):
             self.add_column(title, width=width)
-        for row in texts:
-            self.add_row(*row, height=self.cell_size[1])
+        for row, height in zip(texts, heights, strict=True):
+            self.add_row(*row, height=height)
         self.cursor_coordinate = cursor
 
     def _to_text(self, cell: Cell, heading: str) -> Text:
-        text, style = (cell, "") if isinstance(cell, str) else cell
-        style = resolve_style(style, self.app.theme_variables)
-        return Text(text, style, justify="left" if heading.startswith("<") else "right")
+        lines = []
+        for line in cell if isinstance(cell, list) else [cell]:
+            text, style = (line, "") if isinstance(line, str) else line
+            lines.append(Text(text, resolve_style(style, self.app.theme_variables)))
+        return Text("\n", justify="left" if heading.startswith("<") else "right").join(lines)
 
 
 class BandPanel(Horizontal):

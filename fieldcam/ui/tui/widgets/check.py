@@ -49,9 +49,13 @@ class CheckPanel(Vertical):
             yield titled(self._table, "Fruitlets")
         yield Horizontal(*self._buttons, id="check-buttons")
 
-    def show(self, view: CheckView, find_key: Callable[[Control], str]) -> None:
+    def show(
+        self, view: CheckView, find_key: Callable[[Control], str], cutoff_mm_per_day: float | None
+    ) -> None:
         """Display a view. `find_key` returns the name of the key for an action's role."""
-        self._table.show(view.listed)
+        self._table.show(view.listed, cutoff_mm_per_day=cutoff_mm_per_day)
+        legend = "" if cutoff_mm_per_day is None else f"Fast: over {cutoff_mm_per_day:.2f} mm/day"
+        set_titles(self._table, "Fruitlets", legend)
         self._table.pick(view.chosen)
         self.set_class(view.earlier is not None, "-comparing")
         self._earlier.draw(view.earlier)

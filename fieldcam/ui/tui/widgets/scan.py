@@ -1,7 +1,7 @@
 """A cluster's scan on screen: the picture, the range and the fruitlet list."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import groupby
 from typing import TypeVar
 
@@ -12,6 +12,7 @@ from textual.app import ComposeResult
 from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
 from textual.geometry import Region
+from textual.renderables.digits import DIGITS, DIGITS3X3_BOLD
 from textual.strip import Strip
 from textual.widget import Widget
 
@@ -22,22 +23,37 @@ from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.tui.appearance import Appearance, Tone
+from fieldcam.ui.tui.text.check import Speed, classify_rate
 from fieldcam.ui.tui.text.walk import Band, format_views
 from fieldcam.ui.tui.walk_view import WalkView
-from fieldcam.ui.tui.widgets.basic import Cell, PlainText, Table, resolve_style, set_titles, titled
+from fieldcam.ui.tui.widgets.basic import (
+    Cell,
+    Line,
+    PlainText,
+    Table,
+    resolve_style,
+    set_titles,
+    titled,
+)
 from fieldcam.ui.tui.widgets.pictures import LOADING, create_picture
 from fieldcam.ui.tui.widgets.sketch import LiveSketch, PhotoSketch, sketch_photo
 
 _Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
-BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
+SPEEDS = {Speed.FAST: ("▲ fast", "bold $success"), Speed.SLOW: ("▼ slow", "bold $secondary")}
+DIGIT_LINES, DIGIT_CELLS = 3, 10
+"""The height and the width of a size in large digits."""
 RANGE_CELLS = 17
 
 
 class FruitletTable(Table):
-    """A cluster's fruitlet list, in which the operator may pick one row."""
+    """A cluster's fruitlet list, in large digits if they fit. The operator may pick one row."""
 
     _listed = FruitletList()
+    _cutoff_mm_per_day: float | None = None
+    _notes: Mapping[int, str] | None = None
     _picked: int | None = None
+    _height = 0
+    """The lines that it had when it was last visible."""
 
     @property
     def picked(self) -> ListedFruitlet | None:
@@ -49,9 +65,15 @@ class FruitletTable(Table):
         """That row's number."""
         return None if self.picked is None else self._picked
 
-    def show(self, listed: FruitletList, notes: Mapping[int, str] | None = None) -> None:
+    def show(
+        self,
+        listed: FruitletList,
+        notes: Mapping[int, str] | None = None,
+        cutoff_mm_per_day: float | None = None,
+    ) -> None:
         """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
-        if listed is self._listed and notes is None:  # Each live frame repeats the list.
+        is_same = listed is self._listed and cutoff_mm_per_day == self._cutoff_mm_per_day
+        if is_same and notes is None:  # Each live frame repeats the list.
             return
         picked = self.picked
         if listed.used != self._listed.used:
@@ -59,14 +81,36 @@ class FruitletTable(Table):
         elif picked is not None and picked.refs:  # A match may have changed its number.
             self._picked = listed.numbers.get(picked.refs[0])
         self._listed = listed
-        headings = ["<#", "   mm", "<    ", "mm/day", "<" + " " * BAR_CELLS, " "]
-        rows = [_format_row(row, listed) for row in listed.fruitlets]
-        if notes is not None:
-            headings = [headings[0], "before", *headings[1:], "<"]
-            for row, fruitlet in zip(rows, listed.fruitlets, strict=True):
-                row.insert(1, (f"{fruitlet.last_mm:.1f}" if fruitlet.last_mm else "", "$secondary"))
-                row.append(notes.get(fruitlet.number, ""))
-        self.fill(headings, rows)
+        self._notes = notes
+        self._cutoff_mm_per_day = cutoff_mm_per_day
+        self._show_rows()
+
+    def on_resize(self) -> None:
+        """Choose the size of the digits again."""
+        self._height = self.size.height
+        self._show_rows()
+
+    def _show_rows(self) -> None:
+        fruitlets = self._listed.fruitlets
+        rows = [_format_row(row, self._listed, self._cutoff_mm_per_day) for row in fruitlets]
+        sized = sum(row.diameter_mm is not None for row in fruitlets)
+        spare_lines = self._height - len(rows) - (DIGIT_LINES - 1) * sized
+        is_large = sized > 0 and spare_lines >= 0 and self._notes is None
+        self.show_header = bool(rows) and not is_large
+        self.cell_size = 0, 0
+        if is_large:
+            has_gaps = spare_lines >= sized
+            self.fill(("<", "<", "<"), [row.enlarge(has_gaps) for row in rows])
+        elif self._notes is None:
+            self.fill(("<#", "mm", "<", "mm/day", "<"), [row.list_cells() for row in rows])
+        else:
+            noted = []
+            for row, fruitlet in zip(rows, fruitlets, strict=True):
+                number, *cells = row.list_cells()
+                before = f"{fruitlet.last_mm:.1f}" if fruitlet.last_mm else ""
+                note = self._notes.get(fruitlet.number, "")
+                noted.append([number, (before, "$secondary"), *cells, note])
+            self.fill(("<#", "before", "mm", "<", "mm/day", "<", "<"), noted)
         self.pick(self._picked)
 
     def choose(self, by: int) -> None:
@@ -81,36 +125,66 @@ class FruitletTable(Table):
         self.select(None if self.picked is None else self._listed.fruitlets.index(self.picked))
 
 
-def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
-    """Return a fruitlet's number, size, uncertainty, growth, bar or remark, and symbol."""
-    number = str(row.number)
-    rate = row.rate_mm_per_day
-    remark = format_remark(row, listed)
-    if row.diameter_mm is not None:
-        sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
-        if row.source is SizeSource.CALIPERS:
-            sd = "hand"
-        elif row.is_circled:
-            sd = "circle"
-        size: list[Cell] = [
-            (number, "bold"),
-            (f"{row.diameter_mm:.1f}", "bold"),
-            (sd, "$secondary"),
-        ]
-        if rate is not None and row.may_be is None:
-            cells = min(max(round(BAR_CELLS * rate / FULL_BAR_MM_PER_DAY), 0), BAR_CELLS)
-            return [*size, f"{rate:+.2f}", ("━" * cells, "$primary"), ("✓", "$success")]
-        if row.is_uncertain or row.may_be is not None:
-            return [*size, "", (remark, "$warning"), ("?", "$warning")]
-        return [*size, "", (remark, "$secondary"), ("✓", "$success")]
-    symbol = "·"
-    style = "$secondary"
-    if not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
-        remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}"
-    elif not row.is_settled:
-        symbol = "?"
-        style = "$warning"
-    return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
+@dataclass(frozen=True, slots=True)
+class _Row:
+    """The texts of one fruitlet. Those that are unknown are empty."""
+
+    number: str
+    size: str
+    sd: str
+    rate: str
+    remark: tuple[str, str]
+    """Its speed, or why it has no rate, with the style of that."""
+
+    def list_cells(self) -> list[Cell]:
+        """Return the cells of one line."""
+        _, style = self.remark
+        if not self.size:
+            return [(self.number, style), ("\N{EN DASH}", style), "", "", self.remark]
+        size = self.size, "bold"
+        return [(self.number, "bold"), size, (self.sd, "$secondary"), self.rate, self.remark]
+
+    def enlarge(self, has_gap: bool) -> list[Cell]:
+        """Return the number, any size in large digits, and the rest beside that."""
+        _, style = self.remark
+        if not self.size:
+            return [(self.number, style), ("\N{EN DASH}".rjust(DIGIT_CELLS), style), self.remark]
+        digits: list[Line] = [(line, "bold") for line in _draw_digits(self.size)]
+        rate = self.rate and f"{self.rate} mm/day"
+        details: list[Line] = [(f"mm {self.sd}", "$secondary"), self.remark, (rate, style)]
+        return [["", (self.number, "bold")], [*digits, ""] if has_gap else digits, details]
+
+
+def _format_row(row: ListedFruitlet, listed: FruitletList, cutoff_mm_per_day: float | None) -> _Row:
+    remark = format_remark(row, listed), "$secondary"
+    if (speed := classify_rate(row, cutoff_mm_per_day)) is not None:
+        remark = SPEEDS[speed]
+    elif not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
+        remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}", "$secondary"
+    elif row.is_uncertain or row.may_be is not None or not row.is_settled:
+        remark = format_remark(row, listed), "$warning"
+    if row.diameter_mm is None:
+        return _Row(str(row.number), "", "", "", remark)
+    sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
+    if row.source is SizeSource.CALIPERS:
+        sd = "hand"
+    elif row.is_circled:
+        sd = "circle"
+    has_rate = row.rate_mm_per_day is not None and row.may_be is None
+    rate = f"{row.rate_mm_per_day:+.2f}" if has_rate else ""
+    return _Row(str(row.number), f"{row.diameter_mm:.1f}", sd, rate, remark)
+
+
+def _draw_digits(number: str) -> list[str]:
+    """Return the lines of a decimal number in Textual's large digits, all equally wide."""
+    glyphs = []
+    for character in number:
+        if character == ".":
+            glyphs.append([" ", " ", "•"])
+        else:
+            first = DIGIT_LINES * DIGITS.index(character)
+            glyphs.append([line.ljust(3) for line in DIGITS3X3_BOLD[first : first + DIGIT_LINES]])
+    return ["".join(parts).rjust(DIGIT_CELLS) for parts in zip(*glyphs, strict=True)]
 
 
 def format_directions(directions: DirectionMap, rows: int) -> list[list[tuple[str, str]]]:
@@ -204,12 +278,12 @@ class ScanPanel(Horizontal):
                 yield self._side
             yield titled(self._map, "Directions")
 
-    def show(self, view: WalkView) -> None:
-        """Display a scan."""
+    def show(self, view: WalkView, cutoff_mm_per_day: float | None) -> None:
+        """Display a scan, and judge its rates by the block's cutoff if that is known."""
         state = view.state
         band = view.band
         photo = view.photo
-        self.table.show(state.fruitlets)
+        self.table.show(state.fruitlets, cutoff_mm_per_day=cutoff_mm_per_day)
         set_titles(self.table, "Fruitlets", format_views(state.fruitlets, view.frame is not None))
         self._show_map(view.directions)
         main: PhotoSketch | LiveSketch | None = photo and _add_badge(photo, band)

@@ -93,9 +93,10 @@ function locateIn(element, event) {
   return [(event.clientX - box.x) / box.width, (event.clientY - box.y) / box.height];
 }
 
-function createRow({ number, size, detail, token, pictures }) {
+function createRow({ number, size, detail, token, pictures, speed }) {
+  const label = create("span", "number", number, create("small", speed, speed));
   const figures = create("span", "figures", create("b", "", size), create("small", "", detail));
-  const parts = [create("span", "number", number), ...pictures.map(createPicture), figures];
+  const parts = [label, ...pictures.map(createPicture), figures];
   return makeTappable(create("button", pictures.length ? "card" : "size", ...parts), token);
 }
 
