@@ -25,6 +25,7 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.appearance import Appearance
 from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE
+from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.widgets import basic
 from fieldcam.ui.tui.widgets.pictures import Drawn, Picture
@@ -98,6 +99,7 @@ async def settled(pilot: Pilot[Any]) -> None:
 _cache_style_sheets()
 for module in (textual.app, textual.pilot):
     vars(module)["wait_for_idle"] = wait_until_idle
+check_screen.SETTLE_S = 0.0  # A test reads a button at once.
 basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 

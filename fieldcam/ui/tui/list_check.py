@@ -55,7 +55,6 @@ class Control(StrEnum):
 
     CONFIRM = "confirm"
     DENY = "deny"
-    SAME = "same"
     EARLIER = "earlier"
     HIDDEN = "hidden"
     BARE = "bare"
@@ -79,6 +78,8 @@ class Action:
     """None if it is one of several choices, which has no key."""
     label: str
     run: Callable[[], object]
+    takes_enter: bool = False
+    """Whether Enter runs it too. Remotes and calipers send Enter, so few actions may."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -434,19 +435,19 @@ class ListCheck:
         others += self._offer_restore()
         point = partial(self._open, _Pointing(self._window[0], None))
         rare.append(Action(Control.MEASURE, "Point at a fruit", point))
-        main = (Action(Control.CONFIRM, label, confirm),)
+        takes_enter = text.is_plain_confirmation(listed, self._is_at_tree)
+        main = (Action(Control.CONFIRM, label, confirm, takes_enter),)
         return replace(view, main=main, others=tuple(others), rare=tuple(rare))
 
     def _show_link_question(self, view: CheckView) -> CheckView:
         assert self.photos is not None
         listed = self._listed
         shown = self._shown
-        # None of the answers has the key that confirms, which a hurried person would press.
         same = partial(self._send, checks.mark_same_cluster, shown)
         wrong = partial(self._send, checks.mark_other_cluster, shown)
         is_after_bare = listed.ambiguity is Ambiguity.AFTER_BARE
         answers = [
-            Action(Control.SAME, "Not bare" if is_after_bare else "Same cluster", same),
+            Action(Control.CONFIRM, "Not bare" if is_after_bare else "Same cluster", same),
             Action(Control.BARE, "It is bare", partial(self._send, checks.call_bare, shown)),
             Action(Control.DENY, text.format_wrong(shown.day), partial(wrong, shown.day)),
         ]
@@ -531,7 +532,7 @@ class ListCheck:
             view,
             subject=(view.subject, step),
             band=Band(Tone.ASK, "? POINT", "Put the crosshair on the fruit, or go back."),
-            main=(Action(Control.CONFIRM, label, measure),),
+            main=(Action(Control.CONFIRM, label, measure, takes_enter=True),),
         )
 
     def _show_fitting(self, view: CheckView, step: _Fitting) -> CheckView:
@@ -542,7 +543,7 @@ class ListCheck:
         if outline is not None and step.is_fitted:
             size = f"{outline.detection.diameter_mm:.1f} mm"
             use = partial(self._send, checks.add_outline, outline, step.pick)
-            main = (Action(Control.CONFIRM, f"Use {size}", use),)
+            main = (Action(Control.CONFIRM, f"Use {size}", use, takes_enter=True),)
         elif outline is None and step.measured is not None:
             sentence = (
                 f"{step.measured.problem or 'It has no depth.'} Go back, and try another view."

@@ -262,7 +262,7 @@ def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) 
     ann.circle(4, OWN)
     assert ann.list_known_days() == [0] and ann.load(4).needs_check
     if lift == "answer":
-        ann.check(4).press(Control.SAME, Control.CONFIRM)
+        ann.check(4).press(Control.CONFIRM, Control.CONFIRM)
     else:
         counted = do(enter_count, TAG, to_date(4), 5)
         apply(ann.open(4), counted if lift == "count" else on(1, enter_size, 1, 12.0))

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import numpy as np
@@ -18,9 +19,13 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Presence
 from fieldcam.types.aiming import Guide
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
+from fieldcam.ui.tui.base_app import REPEAT_S
+from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
 from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.tui.text.check import format_confirmation, is_plain_confirmation
 from fieldcam.ui.tui.viewfinder.presenter import CheckPresenter
 from fieldcam.ui.tui.widgets.basic import BigButton
 from fieldcam.ui.tui.widgets.pictures import Picture
@@ -87,7 +92,7 @@ def test_list_is_corrected_and_confirmed_by_clicks(
         await driven.click_ring("#check-picture", "2")
         await click_button(driven, "Remove")
         await run_requests(driven, incomplete)
-        await click_button(driven, "These 5; numbers 2 and 3 fell")
+        await click_button(driven, "Confirm 5 fruitlets; numbers 2 and 3 fell")
         await run_requests(driven, incomplete)
 
     drive(LARGE, script, Appearance(style))
@@ -138,17 +143,78 @@ def test_check_gives_way_to_aiming_unless_a_step_is_open(incomplete: Revisited) 
     drive(SMALL, script)
 
 
-def test_neither_a_remote_nor_enter_confirms(incomplete: Revisited) -> None:
+@pytest.mark.parametrize(
+    ("spheres", "takes_enter"),
+    [(later(ring()), True), (without(later(ring())), False), ([], False), (zigzag(), False)],
+    ids=["plain", "fall", "bare", "other cluster"],
+)
+def test_enter_confirms_only_a_plain_list(
+    cluster: Revisited, spheres: list[Sphere], takes_enter: bool
+) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(conclude(incomplete))
+        await driven.send(conclude(cluster))
+        assert ("Enter" in driven.read("#check-buttons")) is takes_enter
         await driven.press("pageup", "raise_volume")
         assert driven.walk.asked == [SHOOT, SHOOT]
         driven.walk.asked.clear()
         await driven.press("enter")
-        await run_requests(driven, incomplete)
+        assert bool(driven.walk.asked) is takes_enter
+        if not takes_enter:
+            await driven.press("y")
+        await run_requests(driven, cluster)
 
+    cluster.photograph(cluster.visit, spheres, TURNED)
     drive(SMALL, script)
-    assert not incomplete.state.fruitlets.is_confirmed
+    assert cluster.state.fruitlets.is_changed
+
+
+@pytest.mark.parametrize(
+    "doubt", [{"ambiguity": Ambiguity.WHICH_CLUSTER}, {"disagreements": (Disagreement.CONFLICT,)}]
+)
+def test_button_names_the_doubt_that_it_answers(cluster: Revisited, doubt: dict[str, Any]) -> None:
+    cluster.photograph(cluster.visit, later(ring()), TURNED)
+    plain = cluster.state.fruitlets
+    doubted = replace(plain, **doubt)
+    assert is_plain_confirmation(plain, True) and not is_plain_confirmation(doubted, True)
+    assert format_confirmation(plain, True) != format_confirmation(doubted, True)
+
+
+@pytest.mark.parametrize("reading", ["8 full_stop 5", "1 2 m m", "1 0 full_stop 5"])
+def test_enter_after_digits_confirms_nothing(cluster: Revisited, reading: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(cluster))
+        await driven.press(*reading.split(), "enter")
+        assert not driven.walk.asked
+
+    cluster.photograph(cluster.visit, later(ring()), TURNED)
+    drive(SMALL, script, own_keymap={"calipers": "f2"})
+
+
+@pytest.mark.parametrize("key", ["enter", "y"])
+def test_button_that_has_just_changed_confirms_nothing(
+    cluster: Revisited, key: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now_s = 0.0
+    monkeypatch.setattr(check_screen, "SETTLE_S", REPEAT_S)
+    monkeypatch.setattr(check_screen, "monotonic", lambda: now_s)
+
+    async def script(driven: AppDriver) -> None:
+        nonlocal now_s
+        await driven.send(conclude(cluster))
+        await driven.press(key)
+        now_s += 5
+        cluster.photograph(cluster.visit, later(ring()), replace(TURNED, orbit_deg=35), view=2)
+        await driven.send(conclude(cluster))
+        await driven.press(key)
+        assert not driven.walk.asked
+        now_s += 1
+        await driven.send(conclude(cluster), live_frame(Guide.NOTHING, TAG))
+        await driven.press(key)
+        await run_requests(driven, cluster)
+
+    cluster.photograph(cluster.visit, later(ring()), TURNED)
+    drive(SMALL, script)
+    assert cluster.state.fruitlets.is_confirmed
 
 
 def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: Revisited) -> None:
@@ -161,7 +227,7 @@ def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: R
         screen = driven.app.screen
         assert isinstance(screen, CheckScreen)
         presenter = CheckPresenter(screen)
-        for label in "These 4", "Next list", "None of these is its fruit":
+        for label in "Confirm 4 fruitlets", "Next list", "None of these is its fruit":
             (button,) = presenter.build_update().content.main_buttons
             assert button.label == label
             driven.app.call_later(presenter.handle_tap, Tap(button.token))

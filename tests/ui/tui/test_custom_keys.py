@@ -130,7 +130,7 @@ def test_buttons_name_custom_keys(tmp_path: Path) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        assert "F3 These 4" in driven.read("CheckPanel")
+        assert "F3 Confirm 4 fruitlets" in driven.read("CheckPanel")
         assert "F2 One is hidden" in driven.read("CheckPanel")
 
     drive(SMALL, script, own_keymap=found.keymap)

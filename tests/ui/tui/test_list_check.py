@@ -267,7 +267,7 @@ def test_falls_lapse_with_the_retake_of_a_confirmed_list(made: StoredWalk) -> No
     scan(made, 0, ring())
     visit = scan(made, 4, zigzag(), [0])
     check = open_check(visit)
-    check.press(Control.SAME, Control.CONFIRM)
+    check.press(Control.CONFIRM, Control.CONFIRM)
     assert visit.now.load_list(TAG).count(Presence.FALLEN)
     check.press(Control.REOPEN)
     apply(visit, do(retake), is_approved=True)
@@ -292,7 +292,7 @@ def test_confirmation_names_the_fall_and_is_no_count(made: StoredWalk) -> None:
     scan(made, 0, ring())
     visit = scan(made, 4, later(ring(without=4)))
     check = open_check(visit)
-    assert check.labels == ["These 5; number 6 fell"]
+    assert check.labels == ["Confirm 5 fruitlets; number 6 fell"]
     check.press(Control.CONFIRM)
     assert check.listed.count(Presence.FALLEN) == 1 and len(list_rates(check.listed)) == 5
     assert visit.now.season.get_scan(TAG, visit.now.day).count is None
@@ -301,7 +301,7 @@ def test_confirmation_names_the_fall_and_is_no_count(made: StoredWalk) -> None:
 def test_confirmation_away_from_the_tree_says_nothing_about_falls(made: StoredWalk) -> None:
     scan(made, 0, ring())
     check = open_check(scan(made, 4, later(ring(without=4))), is_at_tree=False)
-    assert check.labels == ["These 5"]
+    assert check.labels == ["Confirm 5 fruitlets"]
     check.press(Control.CONFIRM)
     assert check.listed.count(Presence.NOT_SEEN) == 1 and not check.listed.needs_check
 
@@ -361,12 +361,13 @@ def test_both_pictures_come_before_any_confirmation(made: StoredWalk, is_same: b
     open_check(scan(made, 0, ring())).press(Control.CONFIRM)
     check = open_check(scan(made, 4, zigzag()))
     view = check.view
-    assert view.find_action(Control.CONFIRM) is None
+    answer = view.find_action(Control.CONFIRM)
+    assert answer and answer.label == "Same cluster" and not answer.takes_enter
     assert view.earlier is not None and check.listed.needs_check
     assert not (list_rates(check.listed) or check.listed.count(Presence.FALLEN))
     assert check.listed.may_be_bare
 
-    check.press(Control.SAME if is_same else Control.EARLIER, Control.CONFIRM)
+    check.press(Control.CONFIRM if is_same else Control.EARLIER, Control.CONFIRM)
     listed = check.listed
     assert (listed.outcome, listed.next_step) == (ScanOutcome.MEASURED, NextStep.DONE)
     assert bool(listed.count(Presence.FALLEN)) == is_same

@@ -132,10 +132,10 @@ def test_confirmation_counts_once_and_only_for_the_list_that_was_shown(tmp_path:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        token = phone.tokens["These 4; number 5 fell"]
+        token = phone.tokens["Confirm 4 fruitlets; number 5 fell"]
         for _ in range(2):
             await phone.send(Tap(token))
-        token = phone.tokens["These 4; number 5 fell"]
+        token = phone.tokens["Confirm 4 fruitlets; number 5 fell"]
         changed = verdict(tmp_path, Status.ACCEPT, fruitlets=3)
         await driven.send(with_season(changed))
         await phone.send(Tap(token))

@@ -181,7 +181,7 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
                 assert wider[2] - wider[0] > first[2] - first[0] and moved[0] > wider[0]
                 size_mm = round((moved[2] - moved[0]) / CAMERA.px_per_mm(440), 1)
                 await tap(page, f"Use {size_mm} mm")
-            await tap(page, "These 6")
+            await tap(page, "Confirm 6 fruitlets")
             await wait_for_band(page, "Confirmed")
             listed = walk.now.load_list(TAG)
             assert [row.diameter_mm for row in listed.fruitlets if row.is_circled] == [size_mm]
@@ -303,7 +303,7 @@ def test_page_reconnects_after_the_app_restarts(walk: WalkHarness) -> None:
                 await wait_for_band(page, "CHECK")
             await page.get_by_text("No connection").wait_for()
             async with run_app(walk):
-                await tap(page, "These 5")
+                await tap(page, "Confirm 5 fruitlets")
                 await wait_for_band(page, "DONE")
 
     asyncio.run(use())
@@ -354,11 +354,11 @@ def test_new_button_waits_and_silence_covers_the_page(walk: WalkHarness) -> None
             await page.clock.pause_at(1000)
             async with run_app(walk, page):
                 await wait_for_band(page, "CHECK")
-                await page.get_by_role("button", name="These 5").wait_for()
+                await page.get_by_role("button", name="Confirm 5 fruitlets").wait_for()
                 await page.clock.run_for(690)
                 await page.get_by_role("button", name="One is hidden").click(force=True)
                 await page.clock.run_for(20)
-                await page.get_by_role("button", name="These 5").click(force=True)
+                await page.get_by_role("button", name="Confirm 5 fruitlets").click(force=True)
                 await wait_for_band(page, "DONE")
                 assert sum("tap" in str(message) for message in sent) == 1
                 with patch.object(ViewfinderServer, "publish") as publish:

@@ -57,7 +57,7 @@ def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
 
     question = format_count_question(tag_id, day)
     parse = partial(answers.parse_count, most=MAX_COUNTED)
-    app.push_screen(FormDialog(question, [Field("Fruitlets on the tree")], parse), answered)
+    app.push_screen(FormDialog(question, [Field("Fruitlets in this cluster")], parse), answered)
 
 
 class Approvals:

@@ -1,7 +1,7 @@
 """The keys of a check, and the Check screen, which leads through lists away from the tree."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from datetime import date
 from functools import partial
 from time import monotonic
@@ -9,6 +9,7 @@ from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.events import Key
 
 from fieldcam._util.text import format_count
 from fieldcam.season.commands.state import WalkState
@@ -31,9 +32,8 @@ from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
 
 CHECK_KEYS = {
-    Control.CONFIRM: ("y", "Confirm", "Confirm the list"),
+    Control.CONFIRM: ("y", "Confirm", "Confirm, also a fall"),
     Control.DENY: ("n", "Deny", "Answer no"),
-    Control.SAME: ("s", "Same cluster", "Both show one cluster"),
     Control.EARLIER: ("e", "Earlier", "The earlier list is wrong"),
     Control.HIDDEN: ("h", "Hidden", "One is hidden"),
     Control.ADD: ("a", "Add", "Add the gray ring"),
@@ -46,6 +46,7 @@ CHECK_KEYS = {
     Control.SMALLER: ("minus", "Smaller", "Make the circle smaller"),
 }
 CHECK_BINDINGS = [
+    Binding("enter", "confirm", "Confirm list", show=False, tooltip="Confirm the list"),
     *make_configurable(
         *(
             Binding(keys, f"control('{control}')", name, show=False, tooltip=tooltip)
@@ -57,10 +58,12 @@ CHECK_BINDINGS = [
         Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
         Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
         Binding("b", "app.browser", "Browser", tooltip="Sharp picture in the browser"),
-    )
+    ),
 ]
 CHECK_GROUP = "check"
 """The group of the workers that load a list's photos."""
+SETTLE_S = REPEAT_S
+"""A press this soon after the large button has changed was meant for what it said before."""
 
 
 class CheckingPage(Page):
@@ -79,6 +82,9 @@ class CheckingPage(Page):
         self._cutoff_for: tuple[object, date | None] = None, None
         """The season and the day of the last request for that."""
         self._last_press: tuple[Control | None, float] = None, -math.inf
+        self._button_changed_s = -math.inf
+        self._has_digits = False
+        """Whether a number is being typed, as calipers do before they send Enter."""
 
     def redraw(self) -> None:
         """Show the state and the check as they are now."""
@@ -106,6 +112,8 @@ class CheckingPage(Page):
 
     def show_check(self, view: CheckView | None) -> None:
         """Display a check, or hide its panel for None."""
+        if _describe_button(view) != _describe_button(self.check_view):
+            self._button_changed_s = monotonic()
         self.check_view = view
         panel = self.query_one(CheckPanel)
         panel.display = view is not None
@@ -128,11 +136,35 @@ class CheckingPage(Page):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer only the keys that the check has an action for."""
         view = self.check_view
-        if action in ("control", "move") and view is None:
+        if action in ("confirm", "control", "move") and view is None:
             return False
         if action == "control" and view and view.find_action(Control(str(parameters[0]))) is None:
             return False
         return super().check_action(action, parameters)
+
+    def on_key(self, event: Key) -> None:
+        """Notice a typed number, which ends with any key that is not text."""
+        if event.is_printable:
+            self._has_digits |= event.key.isdigit()
+            return
+        if self._has_digits and event.key == "enter":
+            event.stop()
+            self._button_changed_s = monotonic()  # Some calipers send a second Enter.
+            self.show_notice(Notice("This screen takes no typed numbers.", bad=True))
+        self._has_digits = False
+
+    def on_screen_resume(self) -> None:
+        """Ignore a repetition of the key that closed the screen above."""
+        self._button_changed_s = monotonic()
+
+    def action_confirm(self) -> None:
+        """Press the large button, unless it states too much for a key that remotes send."""
+        action = self.check_view and self.check_view.find_action(Control.CONFIRM)
+        if action and action.takes_enter:
+            self._press(action)
+        elif action:
+            key = self._find_key(Control.CONFIRM)
+            self.show_notice(Notice(f'Press {key} or tap the button for "{action.label}".'))
 
     def action_control(self, control: str) -> None:
         """Run the action with a role."""
@@ -145,10 +177,15 @@ class CheckingPage(Page):
 
     def _press(self, action: Action) -> None:
         """Run an action, unless its key has bounced. It would then answer the next question too."""
+        view = self.check_view
+        is_early = monotonic() < self._button_changed_s + SETTLE_S
+        if view is not None and action in view.main and is_early and not self.check.is_busy:
+            self.show_notice(Notice("The button had just changed. Read it, and press again."))
+            return
         last, at_s = self._last_press
         self._last_press = action.control, monotonic()
         is_repeat = last is action.control and monotonic() - at_s < REPEAT_S
-        if self.check_view is not None and (action in self.check_view.steps or not is_repeat):
+        if view is not None and (action in view.steps or not is_repeat):
             self.run_in_check(action.run)
 
     def action_move(self, right: int, down: int) -> None:
@@ -180,6 +217,11 @@ class CheckingPage(Page):
             self._last_press = None, -math.inf
             number = self.check_view.listed.fruitlets[event.row].number
             self.run_in_check(partial(self.check.select, number))
+
+
+def _describe_button(view: CheckView | None) -> Hashable:
+    """Return a value that changes with what the large button says, and with what that is about."""
+    return view and (view.subject, tuple(action.label for action in view.main))
 
 
 class CheckScreen(CheckingPage):

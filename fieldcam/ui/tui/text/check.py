@@ -3,6 +3,7 @@
 from datetime import date
 from enum import StrEnum
 
+from fieldcam._util.text import format_count
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.checks import format_numbers
 from fieldcam.types import EntryId, Presence
@@ -96,10 +97,25 @@ def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
         return "It is bare"
     if not listed.present or listed.ambiguity is Ambiguity.OTHER_CLUSTER:
         return "None of these is its fruit"
-    these = f"These {listed.present}" if listed.present > 1 else "This one"
+    label = f"Confirm {format_count(listed.present, 'fruitlet')}"
+    if listed.ambiguity is not None:
+        label += " as this tag's"
+    elif _has_doubt(listed):
+        label += " anyway"
     if is_at_tree and listed.missing:
-        return f"{these}; {format_numbers(listed.missing)} fell"
-    return these
+        label += f"; {format_numbers(listed.missing)} fell"
+    return label
+
+
+def is_plain_confirmation(listed: FruitletList, is_at_tree: bool) -> bool:
+    """Return whether confirming a list states no fall or bareness, and answers no doubt."""
+    states_fall = is_at_tree and bool(listed.missing)
+    return listed.present > 0 and not (states_fall or _has_doubt(listed))
+
+
+def _has_doubt(listed: FruitletList) -> bool:
+    has_duplicate = any(row.may_be is not None for row in listed.fruitlets)
+    return listed.ambiguity is not None or bool(listed.disagreements) or has_duplicate
 
 
 def format_wrong(day: date) -> str:
