@@ -193,6 +193,16 @@ def is_media_path(path: Path) -> bool:
     return any(path.is_relative_to(folder) for folder in MEDIA_FOLDERS)
 
 
+def list_media_drives() -> list[Path]:
+    """Return the mount points of the writable drives that are plugged in."""
+    import psutil
+
+    # macOS also mounts its own recovery volume there, but hides it.
+    shown = (drive for drive in psutil.disk_partitions() if "dontbrowse" not in drive.opts)
+    roots = {Path(drive.mountpoint) for drive in shown if drive.fstype}
+    return sorted(root for root in roots if is_media_path(root) and os.access(root, os.W_OK))
+
+
 def identify_place(folder: Path) -> str:
     """Identify a folder on a drive that renumbers its files on each mount, or else return "".
 

@@ -91,7 +91,10 @@ def open_app(data: Path, today: date) -> Iterator[FieldcamApp]:
             return config.start_walk(store, setup.visit, listener, setup)
 
         app = FieldcamApp(
-            begin, setup=setup, start_options=StartOptions(data, begin, today=lambda: today)
+            begin,
+            setup=setup,
+            start_options=StartOptions(data, begin, today=lambda: today),
+            data=data,
         )
         yield app
         if app.walk is not None:

@@ -30,8 +30,7 @@ def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
 
 def give_disks(patch: MonkeyPatch, disk_of: Callable[[Path], str]) -> None:
     """Patch every lookup of the disk that a folder is on."""
-    for module in ("remotes", "status"):
-        patch.setattr(f"fieldcam.storage.sync.{module}.identify_disk", disk_of)
+    patch.setattr("fieldcam.storage.sync.remotes.identify_disk", disk_of)
 
 
 class Laptop:

@@ -130,19 +130,6 @@ class WalkSummary:
     """Whether there is an earlier visit to compare with."""
 
 
-@dataclass(frozen=True, slots=True)
-class SyncProgress:
-    """The progress of a sync started by the operator."""
-
-    running: bool = False
-    done: int = 0
-    """The number of captures sent so far."""
-    total: int = 0
-    target: str = ""
-    error: str = ""
-    """The error message if a remote was unreachable or refused the sync."""
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class WalkState:
     """The state of a walk through one block on one day."""
@@ -186,7 +173,6 @@ class WalkState:
     gps: GpsStatus | None = None
     """The GPS status, or None if there is no receiver."""
     analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
-    sync: SyncProgress = field(default_factory=SyncProgress)
     unreadable: tuple[EntryId, ...] = ()
     """The current cluster's captures whose result is missing or corrupted."""
     foreign_tag: ForeignTag | None = None

@@ -68,6 +68,9 @@ _SCHEMA = (
     f"PRAGMA application_id={APPLICATION_ID}",
     f"PRAGMA user_version={SCHEMA_VERSION}",
 )
+ROUTINE_EVENTS = (events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved)
+"""An entry that begins with one of these holds nobody's work, and is not counted as a record."""
+_IS_RECORD = f"kind NOT IN {tuple(kind.__name__ for kind in ROUTINE_EVENTS)}"
 # Text is read as bytes, because SQLite refuses to return corrupted UTF-8.
 _SIGNED = "id, CAST(entry AS BLOB) AS entry, CAST(signature AS BLOB) AS signature"
 
@@ -224,10 +227,17 @@ class Journal:
 
     def list_records(self) -> list[tuple[EntryId, int]]:
         """Return the device and sequence number of each entry that holds somebody's work."""
-        routine = events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved
-        sql = "SELECT device, seq FROM journal WHERE kind NOT IN (?, ?, ?, ?)"
-        found = self.query(sql, *(kind.__name__ for kind in routine))
+        found = self.query(f"SELECT device, seq FROM journal WHERE {_IS_RECORD}")
         return [(row["device"], row["seq"]) for row in found]
+
+    def count_range(self, device: EntryId, first: int, last: int) -> tuple[int, int]:
+        """Count the captures and the records among a range of a device's sequence numbers."""
+        sql = (
+            "SELECT count(*) AS records, total(kind = ?) AS captures FROM journal"
+            f" WHERE device = ? AND seq BETWEEN ? AND ? AND {_IS_RECORD}"
+        )
+        (row,) = self.query(sql, events.Captured.__name__, device, first, last)
+        return int(row["captures"]), row["records"]
 
     def read_range(self, device: EntryId, first: int, last: int) -> Iterator[VerifiedEntry]:
         """Yield a device's intact entries with sequence numbers in a range, in that order."""

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from itertools import starmap
 from pathlib import Path
-from socket import gethostname
 
 from msgspec.structs import replace
 
@@ -25,6 +24,7 @@ from fieldcam.storage.store.folder import find_database, open_data_folder, read_
 from fieldcam.storage.store.signing import format_fingerprint, parse_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.storage.sync.layout import (
+    LOG_FOLDER,
     RECEIPT_FOLDER,
     LogName,
     ReceiptName,
@@ -41,9 +41,6 @@ from fieldcam.storage.sync.pull import (
 )
 from fieldcam.storage.sync.remotes import (
     check_not_data_folder,
-    ensure_remote_id,
-    get_office_path,
-    read_remote_id,
 )
 from fieldcam.storage.sync.state import (
     Receipt,
@@ -147,9 +144,6 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
         receipt.written_at for receipt in read_office_receipts(data).values() if receipt.written_at
     )
     header = Receipt(
-        office=gethostname(),
-        folder=get_office_path(inbox, data),
-        place=ensure_remote_id(FolderTransport(data)),
         retired=(retired := read_retired(data)),
         kept=frozenset(
             path
@@ -190,8 +184,21 @@ def is_other_office(store: Store, inbox: Inbox) -> bool:
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
     retired = read_retired(store.folder.path)
     offices = {n.office for n in names if n and format_fingerprint(n.office) not in retired}
-    own = {*store.own_devices, read_remote_id(FolderTransport(store.folder.path))}
-    return bool(offices) and offices.isdisjoint(own)
+    return bool(offices) and offices.isdisjoint(store.own_devices)
+
+
+def list_unknown_devices(store: Store, inbox: Inbox) -> list[EntryId]:
+    """Return the devices with logs in an inbox that the office has neither admitted nor retired."""
+    logs = filter(None, map(LogName.parse, inbox.list(LOG_FOLDER)))
+    devices = {log.device for log in logs} - get_admitted_devices(store)
+    retired = read_retired(store.folder.path)
+    return sorted(device for device in devices if format_fingerprint(device) not in retired)
+
+
+def admit_device(store: Store, device: EntryId) -> None:
+    """Admit a device under the name that another office gave it, or else under a number."""
+    names = get_device_names(store)
+    store.append(events.DeviceNamed(device, names.get(device, f"Laptop {len(names) + 1}")))
 
 
 def name_device(store: Store, typed: str, name: str) -> EntryId:

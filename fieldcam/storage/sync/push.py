@@ -1,6 +1,6 @@
 """Pushing to a remote: first the files, then the entries that refer to them."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -157,7 +157,9 @@ class _Batch(NamedTuple):
     log: LogFile | None
 
 
-def push_folder(store: StoreReader, transport: Transport, target: str) -> Iterator[PushProgress]:
+def push_folder(
+    store: StoreReader, transport: Transport, target: str
+) -> Generator[PushProgress, None, None]:
     """Update a remote and read its receipts, yielding progress.
 
     An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,

@@ -8,19 +8,17 @@ import os
 import re
 from contextlib import suppress
 from pathlib import Path
-from socket import gethostname
 from uuid import UUID, uuid4
 
 from fieldcam._util.limits import REMOTE_ID_FILE, read_untrusted
 from fieldcam._util.paths import expand_user
 from fieldcam._util.system import UNKNOWN_DISK, identify_disk, is_media_path, require_linux
-from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError, RemoteUnreachableError
 from fieldcam.storage.store.folder import read_data_kind
 from fieldcam.storage.sync.layout import REMOTE_ID_NAME
 from fieldcam.storage.sync.s3 import ObjectStoreTransport
 from fieldcam.storage.sync.ssh import SshTransport
-from fieldcam.storage.sync.state import Receipt, RemoteState, load_all_states, load_state
+from fieldcam.storage.sync.state import RemoteState, load_all_states, load_state
 from fieldcam.storage.sync.transport import FolderTransport, Inbox, Transport
 
 _OBJECT_STORE = "s3://"
@@ -179,24 +177,3 @@ def is_on_same_disk(data: Path, target: str) -> bool:
     """Return whether a remote is a folder that may not survive the data folder's disk."""
     folder = Path(target)
     return folder.is_dir() and identify_disk(folder) in (UNKNOWN_DISK, identify_disk(data))
-
-
-def get_office_path(inbox: Transport, data: Path) -> str:
-    """Return the office's data folder relative to the inbox, which survives remounting."""
-    if isinstance(inbox, FolderTransport):
-        with suppress(ValueError):  # No relative path leads to another Windows drive.
-            data = Path(os.path.relpath(data.resolve(), inbox.folder.resolve()))
-    return escape_surrogates(data.as_posix())
-
-
-def identify_office_disk(target: str, receipt: Receipt) -> str | None:
-    """Identify the disk of the office that left a receipt on a remote.
-
-    Returns the office's ID if it is on another machine, and None if it is on an unknown disk of
-    this one.
-    """
-    office = receipt.place
-    folder = (Path(target).resolve() / receipt.folder).resolve()
-    if office and read_remote_id(FolderTransport(folder)) == office:
-        return identify_disk(folder)
-    return None if receipt.office == gethostname() else office

@@ -26,12 +26,6 @@ _NEWEST_FILE = f"{SYNC_STATE_FOLDER}/newest-receipts"
 class Receipt(msgspec.Struct, frozen=True):
     """An office's report on one device's files, rewritten after each ingest."""
 
-    office: str = ""
-    """The office's host name."""
-    folder: str = ""
-    """The path of the office's data folder, relative to the inbox."""
-    place: str = ""
-    """The ID stored in that folder."""
     written_at: datetime | None = None
     """Later than in the office's previous receipt, even if its clock was set back."""
     taken: frozenset[str] = frozenset()

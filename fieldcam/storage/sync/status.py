@@ -3,16 +3,16 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from pathlib import Path
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from fieldcam._util.system import UNKNOWN_DISK, identify_disk
+from fieldcam._util.text import format_count
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader
 from fieldcam.storage.sync.layout import SeqRanges
 from fieldcam.storage.sync.push import StoredCapture, list_stored_captures
-from fieldcam.storage.sync.remotes import identify_office_disk
 from fieldcam.storage.sync.state import (
     Receipt,
     RemoteState,
@@ -60,7 +60,7 @@ class SyncStatus:
     confirmed: int
     """The number of captures confirmed by at least one office."""
     waiting: int
-    """The number of captures that exist on no other disk."""
+    """The number of captures that are neither on another disk nor confirmed."""
     absent: int
     """The number of captures whose entries were pulled but whose images no remote has."""
     targets: tuple[RemoteStatus, ...]
@@ -72,16 +72,46 @@ class SyncStatus:
     """The number of records, such as caliper sizes and decisions."""
     records_confirmed: int = 0
     records_waiting: int = 0
-    """The number of records that exist on no other disk."""
+    """The number of records that are neither on another disk nor confirmed."""
 
 
-class ConfirmingOffice(NamedTuple):
-    """An office that has confirmed a capture."""
+class Unsynced(NamedTuple):
+    """What is neither on another disk nor confirmed by an office."""
 
-    office: str
-    """The office's host name."""
-    disk: str | None
-    """The value from `identify_office_disk`."""
+    photos: int
+    records: int
+
+    @property
+    def label(self) -> str:
+        """The photos, or the records if there are no photos, or "" if there is nothing."""
+        if self.photos:
+            return format_count(self.photos, "photo")
+        return format_count(self.records, "record") if self.records else ""
+
+
+class _Copy(NamedTuple):
+    """The entries that a remote or an office has."""
+
+    logs: frozenset[str]
+    missing: frozenset[str]
+    """The files of these entries that it lacks."""
+
+
+def count_unsynced(store: StoreReader) -> Unsynced:
+    """Count what is only on this disk, fast enough to do between the clusters of a walk."""
+    copies = _list_safe_copies(_load_states(store.folder.path))
+    if any(copy.missing for copy in copies):  # Only then must each photo's files be looked up.
+        status = compute_sync_status(store)
+        return Unsynced(status.waiting, status.records_waiting)
+    safe = SeqRanges.from_logs(path for copy in copies for path in copy.logs)
+    photos = 0
+    records = 0
+    for device, summary in store.journal.list_devices().items():
+        for first, last in (*safe.find_gaps(device), (safe.get_last(device) + 1, summary.last_seq)):
+            new_photos, new_records = store.journal.count_range(device, first, last)
+            photos += new_photos
+            records += new_records
+    return Unsynced(photos, records)
 
 
 def compute_sync_status(store: StoreReader) -> SyncStatus:
@@ -90,38 +120,22 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     captures = list_stored_captures(store.journal)
     *earlier, own = store.own_devices or ("",)
     files = {path.name for path in store.objects.iter_paths()}
-    disk = identify_disk(data)
     local = {capture.id for capture in captures if files.issuperset(capture.files)}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
-    safe: set[EntryId] = set()
     targets = []
     trusted = read_trusted_offices(data)
-    newest = load_newest_receipts(data)
     retired = read_retired(data)
     records = store.journal.list_records()
-    confirmed_logs: set[str] = set()
-    safe_logs: set[str] = set()
-    for saved in load_all_states(data):
-        state = replace(saved, receipts=dict(_limit_receipts(saved.receipts, newest, retired)))
-        if not state.shares_disk:
-            safe_logs |= state.sent
-        for receipt in state.receipts.values():
-            confirmed_logs |= (taken := receipt.taken & state.sent)
-            if identify_office_disk(state.target, receipt) not in (None, UNKNOWN_DISK, disk):
-                safe_logs |= taken
-        on_remote = {capture.id for capture in filter_in_logs(captures, state.sent, state.lacking)}
-        offices = find_confirmations(state, captures)
-        known = offices.keys()
+    states = _load_states(data)
+    safe_copies = _list_safe_copies(states)
+    confirmed_copies = [copy for state in states for copy in _list_office_copies(state)]
+    for state in states:
+        remote_copy = _Copy(state.sent, state.lacking)
+        on_remote = _find_copied(captures, [remote_copy])
+        known = _find_copied(captures, _list_office_copies(state))
         named |= on_remote | known
         confirmed |= known
-        if not state.shares_disk:
-            safe |= on_remote
-        safe |= {
-            fingerprint
-            for fingerprint, by in offices.items()
-            if any(o.disk not in (None, UNKNOWN_DISK, disk) for o in by)
-        }
         targets.append(
             RemoteStatus(
                 target=state.target,
@@ -136,22 +150,32 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
                 unknown_offices=tuple(
                     sorted(set(map(format_fingerprint, state.unknown_offices)) - trusted - retired)
                 ),
-                records_waiting=len(records) - _count_in_logs(records, state.sent),
+                records_waiting=len(records) - _count_copied(records, [remote_copy]),
             )
         )
     return SyncStatus(
         device=own,
         captures=len(captures),
         confirmed=len(confirmed),
-        waiting=len(local - safe),
+        waiting=len(local - _find_copied(captures, safe_copies)),
         absent=len({capture.id for capture in captures} - local - named),
         targets=tuple(targets),
         fingerprint=format_fingerprint(own),
         earlier_fingerprints=tuple(map(format_fingerprint, earlier)),
         records=len(records),
-        records_confirmed=_count_in_logs(records, confirmed_logs),
-        records_waiting=len(records) - _count_in_logs(records, safe_logs),
+        records_confirmed=_count_copied(records, confirmed_copies),
+        records_waiting=len(records) - _count_copied(records, safe_copies),
     )
+
+
+def _load_states(data: Path) -> list[RemoteState]:
+    """Load the states of all remotes, with only the parts of their receipts that still hold."""
+    newest = load_newest_receipts(data)
+    retired = read_retired(data)
+    return [
+        replace(state, receipts=dict(_limit_receipts(state.receipts, newest, retired)))
+        for state in load_all_states(data)
+    ]
 
 
 def _limit_receipts(
@@ -166,33 +190,33 @@ def _limit_receipts(
             yield path, replace(receipt, taken=taken, missing=missing)
 
 
-def _count_in_logs(records: Sequence[tuple[EntryId, int]], paths: Iterable[str]) -> int:
-    numbers = SeqRanges.from_logs(paths)
+def _list_office_copies(state: RemoteState) -> list[_Copy]:
+    """Return what each trusted office has confirmed by a receipt on a remote."""
+    receipts = state.receipts.values()
+    return [_Copy(receipt.taken & state.sent, receipt.missing) for receipt in receipts]
+
+
+def _list_safe_copies(states: Iterable[RemoteState]) -> list[_Copy]:
+    """Return the copies that would survive this disk: on another one, or at a trusted office."""
+    copies = []
+    for state in states:
+        copies += _list_office_copies(state)
+        if not state.shares_disk:
+            copies.append(_Copy(state.sent, state.lacking))
+    return copies
+
+
+def _count_copied(records: Sequence[tuple[EntryId, int]], copies: Iterable[_Copy]) -> int:
+    numbers = SeqRanges.from_logs(path for copy in copies for path in copy.logs)
     return sum(record in numbers for record in records)
 
 
-def find_confirmations(
-    state: RemoteState, captures: Sequence[StoredCapture]
-) -> dict[EntryId, set[ConfirmingOffice]]:
-    """Return the offices that have confirmed each capture, according to their receipts."""
-    found: dict[EntryId, set[ConfirmingOffice]] = {}
-    for receipt in state.receipts.values():
-        office = ConfirmingOffice(receipt.office, identify_office_disk(state.target, receipt))
-        for capture in filter_in_logs(captures, receipt.taken & state.sent, receipt.missing):
-            found.setdefault(capture.id, set()).add(office)
-    return found
-
-
-def filter_in_logs(
-    captures: Iterable[StoredCapture], paths: frozenset[str], without: frozenset[str]
-) -> set[StoredCapture]:
-    """Return the captures whose entries are in the log files `paths`.
-
-    Captures with an image named in `without` are excluded.
-    """
-    on_remote = SeqRanges.from_logs(paths)
-    return {
-        capture
-        for capture in captures
-        if (capture.device, capture.seq) in on_remote and without.isdisjoint(capture.files)
-    }
+def _find_copied(captures: Sequence[StoredCapture], copies: Iterable[_Copy]) -> set[EntryId]:
+    """Return the captures whose entry and images are all in one of the copies."""
+    copied = set()
+    for copy in copies:
+        numbers = SeqRanges.from_logs(copy.logs)
+        for capture in captures:
+            if (capture.device, capture.seq) in numbers and copy.missing.isdisjoint(capture.files):
+                copied.add(capture.id)
+    return copied

@@ -15,7 +15,12 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import MissingExtraError
 from fieldcam.ui.cli.console import emit, emit_either, emit_json, narrate
 from fieldcam.ui.cli.options import DataFolder, Name
-from fieldcam.ui.cli.sync import format_open_matters, format_pull_result, retire_fingerprint
+from fieldcam.ui.cli.sync import (
+    ask_to_pair,
+    format_open_matters,
+    format_pull_result,
+    retire_fingerprint,
+)
 
 if TYPE_CHECKING:
     from fieldcam.storage.store.store import StoreReader
@@ -36,26 +41,21 @@ def resolve_office_database(data: Path | None) -> Path:
 def ingest(inbox: str, /, *, data: DataFolder = None) -> None:
     """Import the data that the laptops have synced.
 
+    In a terminal, it asks whether to accept each new laptop. Scripts use `office name`.
+
     Args:
         inbox: The folder that the laptops sync to.
     """
-    from fieldcam.storage.store.tables import update_tables
-    from fieldcam.storage.sync.office import ingest_inbox, is_other_office, open_office
-    from fieldcam.storage.sync.remotes import normalize_existing_address, open_inbox
+    from fieldcam.storage.store.store import open_read_only
+    from fieldcam.storage.sync.remotes import normalize_existing_address
+    from fieldcam.workflows.syncing import ingest_at_office
 
     database = resolve_office_database(data)
-    remote = open_inbox(normalize_existing_address(inbox))
-    with open_office(database, remote) as store:
-        if is_other_office(store, remote):
-            narrate(
-                f"This inbox has receipts from another office, so {database} will act as a second"
-                " office. If it replaces that one, run `fieldcam office retire` with the old"
-                " fingerprint."
-            )
-        found = ingest_inbox(store, remote)
+    address = normalize_existing_address(inbox)
+    found = ingest_at_office(database.parent, address, ask_to_pair, narrate)
+    with open_read_only(database.parent) as store:
         for line in (*format_pull_result(found), *format_open_matters(store)):
             narrate(line)
-        update_tables(store)
     if found.receipt_error:
         narrate(
             "Could not write the receipts, so the laptops will get them later:"
@@ -80,7 +80,7 @@ def admit(fingerprint: str, name: Name, /, *, data: DataFolder = None) -> None:
         device = name_device(store, fingerprint, name)
     emit(
         f"{format_fingerprint(device)} is now {name}. The next `fieldcam office ingest`"
-        " will include its data.\nOn that laptop, run once:\n"
+        " will include its data.\nThat laptop's next sync asks about this office. A script runs:\n"
         f"  fieldcam sync --trust-office {format_fingerprint(store.identity.device)}"
     )
 

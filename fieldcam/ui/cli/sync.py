@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import asdict
 from functools import cache, partial
 from pathlib import Path
@@ -12,12 +13,12 @@ from cyclopts import Parameter
 
 from fieldcam._util.command_line import Json, Switch, parse_with
 from fieldcam._util.text import format_count
-from fieldcam.errors import FieldcamError, InputError, RemoteError, RemoteUnreachableError
-from fieldcam.ui.cli.console import ask_yes, emit, emit_json, is_interactive, narrate, show_updates
+from fieldcam.errors import FieldcamError, InputError, RemoteUnreachableError
+from fieldcam.ui.cli.console import ask_yes, emit, emit_json, is_interactive, narrate, open_progress
 from fieldcam.ui.cli.options import DataFolder
 
 if TYPE_CHECKING:
-    from fieldcam.storage.store.store import Store
+    from fieldcam.storage.store.store import Store, StoreReader
     from fieldcam.storage.sync.layout import LogName
     from fieldcam.storage.sync.pull import PullResult
     from fieldcam.storage.sync.status import SyncStatus
@@ -62,7 +63,7 @@ def sync(
     from fieldcam.storage.sync.remotes import normalize_address, normalize_existing_address
 
     data = resolve_data_path(data)
-    exchange: Callable[[Path, str], None] = _push
+    exchange: Callable[[Path, str], None] = partial(_push, report=narrate if as_json else emit)
     named = normalize_address
     if pull:
         fingerprints = frozenset(map(parse_fingerprint, trust))
@@ -82,11 +83,10 @@ def sync(
         _sync_all(exchange, data)
     if target is None and not status and read_data_kind(data) is None:
         return  # A timer may run before the first walk.
-    found = _load_status(data)
     if as_json:
-        emit_json(_status_to_dict(found))
-    else:
-        emit("\n".join(format_status(found)))
+        emit_json(_status_to_dict(_load_status(data)))
+    elif status or pull or not state.list_remotes(data):
+        emit("\n".join(format_status(_load_status(data))))
 
 
 def retire_fingerprint(data: Path, fingerprint: str) -> None:
@@ -164,27 +164,24 @@ def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
         raise failures[0]
 
 
-def _push(data: Path, target: str) -> None:
-    """Send the data folder's new records and photos to the remote `target`."""
+def _push(data: Path, target: str, report: Callable[[str], None]) -> None:
+    """Send the data folder's new records and photos to the remote `target`, and `report` that."""
     from fieldcam.storage.store.store import open_store
-    from fieldcam.storage.sync.push import push_folder
-    from fieldcam.storage.sync.remotes import load_remote_state, open_remote
+    from fieldcam.workflows.syncing import format_sync_result, sync_to_remote
 
-    transport = open_remote(target)
-    with open_store(data) as store:
-        sent = show_updates(push_folder(store, transport, target), "photo")
-    state = load_remote_state(data, target, transport)
-    which = "all intact photos from this machine" if state.lacking else "all photos"
-    if state.sent != state.log_bytes.keys():
-        raise RemoteError(
-            f"{target} keeps an incomplete log and does not allow replacing it.",
-            "Sync again after the office's next ingest, which removes it within a day.",
-        )
-    label = target.removesuffix(":")
-    narrate(f"{label} has {which} (checked by name and size); {sent:,} new.")
-    if Path(target).is_dir():
-        narrate("The new files were verified. It is safe to unplug the drive.")
-        narrate(f"Run `fieldcam backup {target}` to verify all files there.")
+    with open_store(data) as store, ExitStack() as progress:
+
+        def ask(question: str) -> bool:
+            progress.close()  # The bar would hide what is typed.
+            return ask_to_pair(question)
+
+        result = sync_to_remote(store, target, progress.enter_context(open_progress("photo")), ask)
+    report("\n".join(format_sync_result(result)))
+
+
+def ask_to_pair(question: str) -> bool:
+    """Ask a pairing question. Without a terminal, the answer is no."""
+    return is_interactive() and ask_yes(question)
 
 
 def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
@@ -248,12 +245,12 @@ def _make_admission(store: Store, fingerprints: frozenset[str]) -> Callable[[Ent
     def is_trusted(device: EntryId) -> bool:
         fingerprint = format_fingerprint(device)
         question = f"Is {fingerprint} the fingerprint of one of your laptops or of your office?"
-        return fingerprint in known or (is_interactive() and ask_yes(question))
+        return fingerprint in known or ask_to_pair(question)
 
     return is_trusted
 
 
-def format_open_matters(store: Store) -> Iterator[str]:
+def format_open_matters(store: StoreReader) -> Iterator[str]:
     """Yield what needs attention after entries have arrived."""
     from fieldcam.ui.cli.blocks import format_likely_duplicates
 
@@ -273,6 +270,8 @@ def _load_status(data: Path) -> SyncStatus:
 
 def format_status(status: SyncStatus) -> Iterator[str]:
     """Format the overall sync status, followed by each remote's."""
+    from fieldcam.workflows.syncing import iter_remote_problems
+
     yield (
         f"{format_count(status.captures, 'photo')}: {status.confirmed:,} confirmed by an"
         f" office, {status.waiting:,} only on this disk."
@@ -301,18 +300,7 @@ def format_status(status: SyncStatus) -> Iterator[str]:
             yield f"  {format_count(remote.records_waiting, 'record')} waiting"
         if remote.shares_disk:
             yield "  on the same disk as the data folder or in memory, so it is not a backup"
-        yield from (f"  rejected: {reason}" for reason in remote.refused)
-        for office in remote.unknown_offices:
-            yield "  ignored: receipts from an unknown office. If `fieldcam office status` at your"
-            yield "  office shows this fingerprint, run:"
-            yield f"    fieldcam sync --trust-office {office}"
-        if remote.lacking:
-            files = format_count(remote.lacking, "file")
-            yield (
-                f"  {files} missing or corrupted on the remote. The next sync resends files that"
-                " are"
-            )
-            yield "  intact on this machine, and `fieldcam verify` lists the others."
+        yield from (f"  {line}" for line in iter_remote_problems(remote))
 
 
 def format_pull_result(found: PullResult) -> Iterator[str]:

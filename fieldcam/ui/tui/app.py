@@ -57,6 +57,7 @@ from fieldcam.ui.tui.screens.start_screen import StartScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.sound import Silence, Sound, Tune
 from fieldcam.ui.tui.start_options import Chosen, StartOptions, StartWalk, Task
+from fieldcam.ui.tui.sync_control import SyncControl
 from fieldcam.ui.tui.text.notices import Notice, to_notice
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
@@ -97,8 +98,9 @@ class FieldcamApp(BaseApp[None]):
         *make_configurable(
             Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
             Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
+            Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
             bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
-            bind_to_menu("Device", "device", "Device: camera, disk, sync"),
+            bind_to_menu("Device", "device", "Device: camera and disk"),
             bind_to_menu("Viewfinder", "viewfinder", "Viewfinder: on a phone"),
             bind_to_menu("Pause", "pause", "Pause the walk, or resume it"),
             bind_to_menu("Sound", "mute", "Sound on, off"),
@@ -125,6 +127,7 @@ class FieldcamApp(BaseApp[None]):
         appearance: Appearance = DEFAULT_APPEARANCE,
         setup: WalkSetup | None = None,
         start_options: StartOptions | None = None,
+        data: Path | None = None,
     ) -> None:
         """Create the app.
 
@@ -136,6 +139,7 @@ class FieldcamApp(BaseApp[None]):
             appearance: What the terminal can display.
             setup: The choice of the block, or None if the app has only one walk.
             start_options: What the Start screen needs besides `setup`, or None to have none.
+            data: The data folder, or None to have no sync.
         """
         super().__init__(appearance)
         self._start = start
@@ -150,6 +154,7 @@ class FieldcamApp(BaseApp[None]):
         """Whether the user left the app to see the demo."""
         self.viewfinder: Viewfinder | None = None
         """None if the app has no data folder to pair a browser with."""
+        self.sync = None if data is None else SyncControl(self, data, self._announce)
         self.walk: Walk | None = None
         self.state: WalkState | None = None
         self.base_page: Page | None = None
@@ -196,7 +201,14 @@ class FieldcamApp(BaseApp[None]):
         if self.viewfinder is not None:
             self.viewfinder.resume()
             self.screen_change_signal.subscribe(self, lambda _: self._refresh_viewfinder())
+        if self.sync is not None:
+            self.sync.start_counting()
         self._start_systemd_timers()
+
+    def on_unmount(self) -> None:
+        """Cancel a running sync."""
+        if self.sync is not None:
+            self.sync.close()
 
     def _show_start(self) -> None:
         """Replace all screens with the Start screen. The walk, if any, must be closed."""
@@ -302,6 +314,8 @@ class FieldcamApp(BaseApp[None]):
         """Return whether an action exists with the present equipment."""
         if action == "start" and self._start_options is None:
             return False
+        if action == "sync":
+            return self.sync is not None
         if action == "viewfinder" and self.viewfinder is not None and self.viewfinder.is_on:
             return True  # It must be possible to switch it off.
         if action == "browser":
@@ -380,6 +394,11 @@ class FieldcamApp(BaseApp[None]):
     def action_device(self) -> None:
         """Open the Device screen."""
         self.open_page(lambda walk, state: DeviceScreen(walk, state, self._models))
+
+    def action_sync(self) -> None:
+        """Offer to sync to a drive that is plugged in, or to another remote."""
+        if self.sync is not None:
+            self.sync.offer()
 
     def action_viewfinder(self) -> None:
         """Offer to show the walk on a phone or in this computer's browser."""
@@ -652,6 +671,9 @@ class FieldcamApp(BaseApp[None]):
 
     def _show_state(self, state: WalkState) -> None:
         """Show a new walk state on all open pages."""
+        has_new_data = self.state is None or state.season is not self.state.season
+        if self.sync is not None and has_new_data:
+            self.sync.count_later()
         self.state = state
         self._approvals.withdraw(state)
         if self.walk is not None:

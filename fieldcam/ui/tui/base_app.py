@@ -183,6 +183,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     CSS_PATH = Path(__file__).with_name("fieldcam.tcss")
     _signal_loop: asyncio.AbstractEventLoop | None = None
     _should_exit = False
+    sync_label = ""
+    """What the top bar says about the sync."""
 
     def __init__(self, appearance: Appearance = DEFAULT_APPEARANCE) -> None:
         """Create the app, with the colors and other switches that were last chosen."""

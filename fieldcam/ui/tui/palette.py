@@ -16,6 +16,7 @@ APP_COMMANDS = (
     ("Check lists", "Go through the lists that need a check", "check"),
     ("Cluster", "Photos, matches and caliper sizes", "cluster"),
     ("Growth", "Whether to spray again, and why", "growth"),
+    ("Sync", "Copy photos and records to a drive or an office", "sync"),
     ("Report", "Write the block's printable report", "report"),
     ("Device", "Camera, networks, disk, battery, analysis", "device"),
     ("Setup", "Operator, block, trees, sprays, route", "set_up"),

@@ -74,8 +74,8 @@ def run_app(
 ) -> bool:
     """Run the app that `create` builds from the other arguments, and close its walk afterward.
 
-    With a `data` folder, the app has a viewfinder. It is served from the start if `viewfinder`
-    gives an address, or if a browser is still paired with that folder.
+    With a `data` folder, the app has a sync and a viewfinder. That is served from the start if
+    `viewfinder` gives an address, or if a browser is still paired with that folder.
 
     Returns:
         Whether the user left it to see the demo.
@@ -95,6 +95,7 @@ def run_app(
         appearance=appearance,
         setup=setup,
         start_options=start_options,
+        data=data,
     )
     app.custom_keymap = custom_keys.keymap
     app.manager = get_service_manager(os.environ)

@@ -1,178 +1,35 @@
-"""The background tasks of a walk: syncing, GPS, the SQL tables and verification of old files.
+"""The background tasks of a walk: GPS, the SQL tables and verification of old files.
 
 Each runs in a thread of its own, so that none delays input, capture or analysis.
 """
 
 import logging
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
-from dataclasses import dataclass, replace
-from datetime import datetime
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from time import monotonic
 
-from fieldcam._util import system
-from fieldcam._util.cores import BACKGROUND_NICENESS
-from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
-from fieldcam._util.text import format_count
+from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Receiver, Source
 from fieldcam.errors import CorruptDatabaseError, FieldcamError, StorageError
-from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.state import SyncProgress
 from fieldcam.storage.store.connection import check_pages, connect_read_only
-from fieldcam.storage.store.folder import DataFolder, find_database
+from fieldcam.storage.store.folder import find_database
 from fieldcam.storage.store.recovery import check_file, format_file_problems
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.storage.store.store import Store, StoreReader, open_read_only
+from fieldcam.storage.store.store import Store, open_read_only
 from fieldcam.storage.store.tables import update_tables
-from fieldcam.storage.sync.push import push_folder
-from fieldcam.storage.sync.remotes import open_remote
-from fieldcam.storage.sync.state import list_remotes
-from fieldcam.storage.sync.status import compute_sync_status
 from fieldcam.types import EntryId, GpsStatus, Position
 from fieldcam.workflows.walk import messages
-from fieldcam.workflows.walk.messages import (
-    CorruptionFound,
-    Listener,
-    SyncEnded,
-    SyncOutcome,
-    SyncResult,
-    TaskFailed,
-)
+from fieldcam.workflows.walk.messages import CorruptionFound, Listener, TaskFailed
 
-PROGRESS_INTERVAL_S = 1.0
-CLOSE_TIMEOUT_S = 3.0
 TABLES_DELAY_S = 0.15
 """The delay before a table update, which lets the screen show the new data first."""
 VERIFY_PAUSE_S = 0.1
 VERIFY_DELAY_PAUSES = 50
 """The number of pauses before verification starts, so that it does not slow startup."""
-
-
-@dataclass(frozen=True, slots=True)
-class SyncSummary:
-    """A summary of a data folder's sync status."""
-
-    captures: int
-    waiting: int
-    """The number of captures that exist on no other disk."""
-    confirmed: int
-    """The number of captures confirmed by an office."""
-    target: str
-    """The most recently reached remote, or empty if there is none."""
-    reached_at: datetime | None
-    refused: tuple[str, ...]
-    """The reasons why an office rejected logs."""
-    records_waiting: int = 0
-    """The number of records, such as caliper sizes, that exist only on this disk."""
-
-
-def summarize_sync(store: StoreReader) -> SyncSummary:
-    """Summarize the sync status from the saved states of the remotes."""
-    status = compute_sync_status(store)
-    latest_remote = status.targets[0] if status.targets else None
-    return SyncSummary(
-        captures=status.captures,
-        waiting=status.waiting,
-        confirmed=status.confirmed,
-        target="" if latest_remote is None else latest_remote.target,
-        reached_at=None if latest_remote is None else latest_remote.reached_at,
-        refused=() if latest_remote is None else latest_remote.refused,
-        records_waiting=status.records_waiting,
-    )
-
-
-class BackgroundSync:
-    """A runner for one sync at a time, used from the walk's thread."""
-
-    def __init__(
-        self, folder: DataFolder, changed: Callable[[], None], ended: Callable[[SyncEnded], None]
-    ) -> None:
-        """Call `changed` on progress, at most once a second, and `ended` when a sync ends.
-
-        Both must be safe to call from any thread.
-        """
-        self._folder = folder
-        self._changed = changed
-        self._ended = ended
-        self._closed = threading.Event()
-        self._thread: threading.Thread | None = None
-        self.state = SyncProgress()
-
-    def start(self, target: str = "") -> str:
-        """Start syncing to the remote `target`, or to all known ones if empty; return a message.
-
-        Raises:
-            CommandRefusedError: If a sync is running or no remote is known.
-        """
-        if self.state.running:
-            raise CommandRefusedError("A sync is already running.")
-        targets = (target,) if target else list_remotes(self._folder.path)
-        if not targets:
-            raise CommandRefusedError("No remote is set up yet. Run `fieldcam sync TARGET` once.")
-        self.state = SyncProgress(running=True, target=targets[0])
-        self._thread = threading.Thread(target=self._run, args=[targets], name="sync", daemon=True)
-        self._thread.start()
-        return "Sync started."
-
-    def close(self) -> None:
-        """Cancel a running sync; the next one continues after the files that have arrived."""
-        self._closed.set()
-        if self._thread is not None:
-            # An unresponsive network would otherwise delay quitting by a minute.
-            self._thread.join(CLOSE_TIMEOUT_S)
-            if self._thread.is_alive():
-                self._ended(SyncEnded((SyncResult(self.state.target, SyncOutcome.CANCELED),)))
-
-    def _run(self, targets: Sequence[str]) -> None:
-        """Push to each remote in the low-priority sync thread and report the results."""
-        system.lower_priority(BACKGROUND_NICENESS, thread_only=True)
-        results = tuple(self._try_to_send(target) for target in targets)
-        errors = (f"{result.target}: {result.error}" for result in results if result.error)
-        self.state = replace(self.state, running=False, error=" ".join(errors))
-        self._ended(SyncEnded(results))
-
-    def _try_to_send(self, target: str) -> SyncResult:
-        """Push to one remote, returning any error as a failed result instead of raising.
-
-        This way an unplugged drive does not block the other remotes.
-        """
-        try:
-            return self._send(target)
-        except (FieldcamError, OSError) as error:
-            return SyncResult(target, SyncOutcome.FAILED, error=str(error))
-        except Exception as error:  # otherwise the sync would be shown as running forever
-            return SyncResult(
-                target, SyncOutcome.FAILED, error=f"This is {log_internal_error(error)}"
-            )
-
-    def _send(self, target: str) -> SyncResult:
-        """Push new data to one remote with progress reports, stopping early if closed."""
-        if self._closed.is_set():
-            return SyncResult(target, SyncOutcome.CANCELED)
-        reported_s = monotonic()
-        expected = 0
-        sent = 0
-        with open_read_only(self._folder.path) as store:
-            for step in push_folder(store, open_remote(target), target):
-                if self._closed.is_set():
-                    return SyncResult(target, SyncOutcome.CANCELED)
-                # The last step counts only the photos that arrived intact.
-                expected = max(expected, step.total)
-                sent = step.done
-                self.state = replace(self.state, target=target, done=step.done, total=step.total)
-                if monotonic() - reported_s > PROGRESS_INTERVAL_S:
-                    reported_s = monotonic()
-                    self._changed()
-        if sent < expected:
-            missing = f"{format_count(expected - sent, 'photo')} did not arrive intact."
-            advice = "Run `fieldcam verify`, then sync again."
-            return SyncResult(target, SyncOutcome.FAILED, error=f"{missing} {advice}")
-        return SyncResult(target, SyncOutcome.SENT if sent else SyncOutcome.NO_NEW_PHOTOS, sent)
 
 
 class GpsTracker:

@@ -10,9 +10,9 @@ from fieldcam.season.commands.disk_space import estimate_capture_bytes
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.captures import read_result
 from fieldcam.storage.store.store import open_read_only
+from fieldcam.storage.sync.status import SyncStatus, compute_sync_status
 from fieldcam.types import Exposure
 from fieldcam.vision.calibration.drift import TagSizes, collect_tag_sizes
-from fieldcam.workflows.walk.background import SyncSummary, summarize_sync
 
 SEARCHED_CAPTURES = 200
 MAX_CHECKED_RESULTS = 10
@@ -40,7 +40,7 @@ class EquipmentStatus:
     disk: Disk
     results: tuple[Path, ...]
     """The results to use for the calibration check."""
-    sync: SyncSummary
+    sync: SyncStatus
 
 
 def load_device_status(folder: Path) -> EquipmentStatus:
@@ -64,7 +64,7 @@ def load_device_status(folder: Path) -> EquipmentStatus:
             camera,
             Disk(space.free_bytes, space.reserve_bytes, captures_left),
             tuple(results[:MAX_CHECKED_RESULTS]),
-            summarize_sync(store),
+            compute_sync_status(store),
         )
 
 

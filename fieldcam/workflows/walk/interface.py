@@ -56,9 +56,6 @@ class Walk(Protocol):
     def restart_analysis(self) -> None:
         """Restart the analysis worker if it has stopped, and analyze the pending captures."""
 
-    def start_sync(self, target: str = "") -> None:
-        """Push the data in the background to the remote `target`, or to all known ones if empty."""
-
     def refresh(self) -> None:
         """Send the current state to the screen again, as after another process wrote data."""
 

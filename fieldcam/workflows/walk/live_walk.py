@@ -53,7 +53,6 @@ from fieldcam.worker.submission import start_analysis
 from fieldcam.worker.supervisor import DEFAULT_LIMITS
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.background import (
-    BackgroundSync,
     BackgroundTables,
     BackgroundVerifier,
     GpsTracker,
@@ -148,7 +147,6 @@ class LiveWalk:
         # The services that run alongside the walk.
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._tables = BackgroundTables(store, listener)
-        self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
 
         # The camera, whose events wake the walk's thread.
@@ -202,10 +200,6 @@ class LiveWalk:
 
         self._submit(restart)
 
-    def start_sync(self, target: str = "") -> None:
-        """Push the data in the background to the remote `target`, or to all known ones if empty."""
-        self._submit(lambda _: self._sync.start(target))
-
     def refresh(self) -> None:
         """Publish the state again, for example because another process wrote to the store."""
         self._inbox.put(lambda: None)  # The walk's thread publishes after any task.
@@ -221,7 +215,6 @@ class LiveWalk:
     def close(self) -> None:
         """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
         self._verifier.close()
-        self._sync.close()
         # A press must reach the camera thread before that thread is stopped.
         caught_up = threading.Event()
         self._inbox.put(caught_up)
@@ -456,7 +449,6 @@ class LiveWalk:
             camera_error=self._camera_error,
             camera_notes=self._camera_notes,
             analysis=self._analysis.status,
-            sync=self._sync.state,
             uncalibrated=self._uncalibrated,
             gps=self._gps.poll_status(),
             foreign_tag=self._foreign_tag,
@@ -470,10 +462,6 @@ class LiveWalk:
     def _uncalibrated(self) -> str:
         """Why captures cannot be analyzed for lack of a calibration, or "" if they can."""
         return "" if self._calibration is None else self._calibration.problem
-
-    def _report_sync(self, message: messages.SyncEnded) -> None:
-        """Queue a sync message so that it is reported after the message that the sync started."""
-        self._inbox.put(partial(self._notify, message))
 
 
 @dataclass(frozen=True, slots=True)

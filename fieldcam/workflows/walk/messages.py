@@ -3,7 +3,6 @@
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from enum import Enum, auto
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import FieldcamError
@@ -75,34 +74,6 @@ class ProviderFailed:
     """A network runs on the CPU instead of the requested execution provider."""
 
     message: str
-
-
-class SyncOutcome(Enum):
-    """How a sync to one remote ended."""
-
-    SENT = auto()
-    NO_NEW_PHOTOS = auto()
-    FAILED = auto()
-    CANCELED = auto()
-
-
-@dataclass(frozen=True, slots=True)
-class SyncResult:
-    """The result of a sync to one remote."""
-
-    target: str
-    outcome: SyncOutcome
-    photos: int = 0
-    """The number of photos sent, if the outcome is SENT."""
-    error: str = ""
-    """What went wrong and what to do, if the outcome is FAILED."""
-
-
-@dataclass(frozen=True, slots=True)
-class SyncEnded:
-    """A sync started in the app has ended, with one result for each remote."""
-
-    results: tuple[SyncResult, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -187,7 +158,6 @@ Message = (
     | ProviderFailed
     | VerdictReady
     | AnalysisFailed
-    | SyncEnded
     | PassStarted
     | PassEnded
     | Done

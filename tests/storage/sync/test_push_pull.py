@@ -61,7 +61,7 @@ def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox:
 def test_copy_on_same_disk_does_not_count_as_safe(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The exception is when another program copies the folder to an office on another machine."""
+    """A trusted office's receipt does, wherever that office's disk is."""
     monkeypatch.undo()
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "office")
     laptop.walk(11, 12)
@@ -70,11 +70,7 @@ def test_copy_on_same_disk_does_not_count_as_safe(
     office.admit(laptop)
     office.ingest(inbox)
     laptop.send(inbox)
-    assert (laptop.get_sync_status().confirmed, laptop.get_sync_status().waiting) == (2, 2)
-    office.path.rename(tmp_path / "far")
-    assert laptop.get_sync_status().waiting == 2
-    monkeypatch.setattr("fieldcam.storage.sync.remotes.gethostname", lambda: "another")
-    assert laptop.get_sync_status().waiting == 0
+    assert (laptop.get_sync_status().confirmed, laptop.get_sync_status().waiting) == (2, 0)
     inbox.rename(tmp_path / "away")
     assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
     stdout = capsys.readouterr().out

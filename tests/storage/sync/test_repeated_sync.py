@@ -48,7 +48,7 @@ def test_missing_or_changed_files_are_resent_and_counted(
     cut.write_bytes(cut.read_bytes()[:-1])
     capsys.readouterr()
     assert sync(laptop, stick) == ExitCode.OK
-    assert "by name and size); 2 new" in capsys.readouterr().err
+    assert "2 of 2 photos" in capsys.readouterr().err
     assert all(
         (stick / file.relative_to(laptop.path)).read_bytes() == file.read_bytes()
         for file in laptop.path.glob("objects/*/*.pgm")
@@ -63,7 +63,7 @@ def test_unreachable_host_is_named_with_one_colon(
         raise RemoteUnreachableError("It is away.")
 
     monkeypatch.setattr("fieldcam.storage.sync.state.list_remotes", lambda data: ("office:",))
-    monkeypatch.setattr("fieldcam.storage.sync.remotes.open_remote", away)
+    monkeypatch.setattr("fieldcam.workflows.syncing.open_remote", away)
     assert sync(laptop) == ExitCode.OK
     assert "office: It is away." in capsys.readouterr().err
 

@@ -167,9 +167,6 @@ class StubWalk:
     def restart_analysis(self) -> None:
         self.asked.append(RESTART)
 
-    def start_sync(self, target: str = "") -> None:
-        self.asked.append(ask("start_sync", target))
-
     def refresh(self) -> None:
         """Nothing was written."""
 

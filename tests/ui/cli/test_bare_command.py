@@ -82,7 +82,7 @@ def use_start_screen(monkeypatch: pytest.MonkeyPatch, *keys: str) -> list[list[s
             titles[-1].append(app.screen.TITLE if app.screen_stack else None)
 
     def run(start: StartWalk, lines: Sequence[str], **options: Any) -> bool:  # noqa: ANN401
-        del options["data"], options["viewfinder"]  # These are for the runner, not the app.
+        del options["viewfinder"]  # This is for the runner, not the app.
         app = FieldcamApp(start, lines=lines, **options)
         asyncio.run(use(app))
         return app.wants_demo

@@ -6,14 +6,13 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import in_folder
-from support.requests import RESTART, ask
-from support.screens import SMALL, AppDriver, drive, until
+from support.requests import RESTART
+from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
-from fieldcam.ui.tui.screens import device_screen
 from fieldcam.ui.tui.text.device import (
     describe_battery,
     describe_calibration,
@@ -68,33 +67,6 @@ def test_analysis_can_be_restarted(state: WalkState) -> None:
         assert "It runs." in driven.text
 
     assert drive(SMALL, script).walk.asked == [RESTART]
-
-
-def test_first_sync_asks_for_remote(state: WalkState, monkeypatch: pytest.MonkeyPatch) -> None:
-    media = state.folder / "media"
-    stick = media / "ana/STICK"
-    stick.mkdir(parents=True)
-    monkeypatch.setattr(device_screen, "MEDIA_FOLDERS", (media,))
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(state)
-        await driven.press("i")
-        assert "never synced (press" in driven.text
-        await driven.press("s")
-        await until(driven, "+ ana")
-        await driven.press("down", "down", "right")
-        await until(driven, "+ STICK")
-        await driven.press("down", "enter")
-        assert driven.title == "Device"
-        await driven.press("s")
-        await driven.type("ftp://office")
-        assert "an unsupported kind of address" in driven.read(".box")
-        await driven.type("office:inbox/")
-
-    assert drive(SMALL, script).walk.asked == [
-        ask("start_sync", str(stick)),
-        ask("start_sync", "office:inbox"),
-    ]
 
 
 def test_unreadable_store_is_reported(state: WalkState) -> None:

@@ -70,6 +70,16 @@ class FullScreen(Screen[None]):
         """Update the top bar."""
         self.query_one(TopBar).show(self.TITLE or "", block, day, simulated, free_bytes)
 
+    def on_mount(self) -> None:
+        """Show what the other screens' top bars say about the sync."""
+        self.show_sync(cast(BaseApp[object], self.app).sync_label)
+
+    def show_sync(self, label: str) -> None:
+        """Show what is left to sync, or the progress of a sync, in the top bar."""
+        if (part := self.query_one_optional("#sync", PlainText)) is not None:
+            part.update(label)
+            part.display = bool(label)
+
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""
         self.notice = notice

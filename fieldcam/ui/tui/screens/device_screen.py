@@ -10,10 +10,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
-from fieldcam._util.system import MEDIA_FOLDERS
 from fieldcam.season.commands.state import WalkState
-from fieldcam.storage.sync.remotes import normalize_address
-from fieldcam.ui.tui.dialogs.file_picker import FolderDialog
 from fieldcam.ui.tui.screens.base import Page
 from fieldcam.ui.tui.text.device import (
     describe_battery,
@@ -37,10 +34,6 @@ from fieldcam.workflows.walk.device_status import (
 from fieldcam.workflows.walk.interface import Walk
 
 GPS_REFRESH_S = 2.0
-REMOTE_QUESTION = (
-    "Where do you want to sync? Choose a folder, such as a USB drive, HOST:FOLDER or"
-    " s3://BUCKET/FOLDER."
-)
 
 
 class DeviceScreen(Page):
@@ -48,11 +41,10 @@ class DeviceScreen(Page):
 
     TITLE = "Device"
     about = "The Device screen shows the status of the camera, calibration and analysis."
-    DATA_ACTIONS = frozenset({"restart", "sync_now"})
+    DATA_ACTIONS = frozenset({"restart"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,i", "app.pop_screen", "Back", tooltip="Back"),
         Binding("r", "restart", "Restart analysis", tooltip="Restart the analysis"),
-        Binding("s", "sync_now", "Sync", tooltip="Sync photos to a remote"),
     ]
 
     def __init__(
@@ -62,8 +54,6 @@ class DeviceScreen(Page):
         self._models = models
         self._checked: tuple[Path, ...] | None = None
         self._sizes: TagSizes | None = None
-        self._never_synced = False
-        """Whether no remote has been reached yet."""
 
     def body(self) -> ComposeResult:
         """Yield a panel for each group of statuses."""
@@ -88,20 +78,6 @@ class DeviceScreen(Page):
         """Restart the analysis worker."""
         self.walk.restart_analysis()
 
-    def action_sync_now(self) -> None:
-        """Start a sync, asking for the remote the first time."""
-        if self._never_synced:
-            start = next((folder for folder in MEDIA_FOLDERS if any(folder.glob("*"))), None)
-            self.app.push_screen(
-                FolderDialog(REMOTE_QUESTION, normalize_address, start=start), self._sync_to
-            )
-        else:
-            self.walk.start_sync()
-
-    def _sync_to(self, target: str | None) -> None:
-        if target is not None:
-            self.walk.start_sync(target)
-
     def _poll_gps(self) -> None:
         """Poll the GPS position, which is not published while nobody is watching."""
         if self.state is not None and self.state.gps is not None:
@@ -109,7 +85,6 @@ class DeviceScreen(Page):
 
     def _set_equipment(self, state: WalkState, found: EquipmentStatus) -> None:
         """Show the equipment status, and recheck the tag sizes if there are new results."""
-        self._never_synced = found.sync.reached_at is None
         self._show_status(state, found)
         if found.results == self._checked:
             return
@@ -135,7 +110,7 @@ class DeviceScreen(Page):
                 describe_battery(read_batteries()),
                 *describe_gps(state.gps),
             ),
-            describe_sync(found.sync, state.sync),
+            describe_sync(found.sync),
         )
         colors = self.app.theme_variables
         for widget, items in zip(

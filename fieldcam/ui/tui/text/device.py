@@ -5,12 +5,12 @@ from dataclasses import dataclass
 from textwrap import shorten
 
 from fieldcam._util.text import format_count
-from fieldcam.season.commands.state import SyncProgress
+from fieldcam.storage.sync.status import SyncStatus
 from fieldcam.types import Exposure, GpsStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.vision.calibration.drift import MIN_CAPTURES, TAG_SIZE_BIAS, TagSizes
 from fieldcam.vision.model_registry import ModelFile, Models
-from fieldcam.workflows.walk.background import SyncSummary
+from fieldcam.workflows.syncing import iter_remote_problems
 from fieldcam.workflows.walk.device_status import Battery, Disk, is_battery_low
 
 CAMERA_LABELS = {
@@ -65,25 +65,17 @@ def describe_disk(disk: Disk) -> StatusLine:
     return StatusLine("disk", f"{disk.free_bytes / 1e9:.1f} GB free, {reserve}{room}", bad)
 
 
-def describe_sync(summary: SyncSummary, sync: SyncProgress) -> Iterator[StatusLine]:
+def describe_sync(status: SyncStatus) -> Iterator[StatusLine]:
     """Yield the numbers of unsynced and confirmed captures, and the last sync."""
-    photos = f"{summary.waiting:,} of {format_count(summary.captures, 'photo')} only on this disk"
-    yield StatusLine("sync", f"{photos}; {summary.confirmed:,} confirmed by an office")
-    if summary.records_waiting:
-        yield StatusLine("", f"{format_count(summary.records_waiting, 'record')} only on this disk")
-    if sync.running:
-        yield StatusLine("", f"syncing to {sync.target}: {sync.done:,} of {sync.total:,}")
-    elif sync.error:
-        yield StatusLine("", sync.error, bad=True)
-    if summary.reached_at is None:
-        yield StatusLine("", "never synced (press S to choose a remote)")
-    else:
-        yield StatusLine(
-            "", f"{summary.target}, last reached {summary.reached_at.astimezone():%b %d %H:%M}"
-        )
-    yield from (
-        StatusLine("", f"rejected by the office: {reason}", bad=True) for reason in summary.refused
-    )
+    photos = f"{status.waiting:,} of {format_count(status.captures, 'photo')} only on this disk"
+    yield StatusLine("sync", f"{photos}; {status.confirmed:,} confirmed by an office")
+    if status.records_waiting:
+        yield StatusLine("", f"{format_count(status.records_waiting, 'record')} only on this disk")
+    if status.targets:
+        remote = status.targets[0]
+        if (at := remote.reached_at) is not None:
+            yield StatusLine("", f"{remote.target}, last reached {at.astimezone():%b %d %H:%M}")
+        yield from (StatusLine("", line, bad=True) for line in iter_remote_problems(remote))
 
 
 def describe_gps(found: GpsStatus | None) -> Iterator[StatusLine]:

@@ -11,7 +11,6 @@ from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from fieldcam.workflows.walk import messages
-from fieldcam.workflows.walk.messages import SyncOutcome, SyncResult
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,25 +64,8 @@ def to_notice(event: messages.Message) -> Notice | None:
             return Notice(str(error), bad=True, tune=Tune.ERROR)
         case messages.StorageFailed(error):
             return Notice(f"Not saved: {error}", bad=True, tune=Tune.ERROR, unsaved=True)
-        case messages.SyncEnded(results):
-            message = " ".join(map(_format_sync_result, results))
-            if any(result.outcome is SyncOutcome.FAILED for result in results):
-                return Notice(message, bad=True, tune=Tune.ERROR)
-            return Notice(message)
         case _:
             return None
-
-
-def _format_sync_result(result: SyncResult) -> str:
-    """Return a sentence on how a sync to one remote ended."""
-    sent = format_count(result.photos, "photo")
-    outcome = {
-        SyncOutcome.SENT: f"finished and sent {sent}.",
-        SyncOutcome.NO_NEW_PHOTOS: "finished. There were no new photos.",
-        SyncOutcome.FAILED: f"failed: {result.error}",
-        SyncOutcome.CANCELED: "was canceled. Start it again on the Device screen.",
-    }[result.outcome]
-    return f"Sync to {result.target} {outcome}"
 
 
 def format_refusal(text: str, alternative: Alternative | None) -> str:

@@ -198,13 +198,13 @@ class RouteProgress(ProgressBar):
 
 
 class TopBar(Horizontal):
-    """The block and day, the place on the route, what is running low, and the time."""
+    """The block and day, the place on the route, what is to sync or running low, and the time."""
 
     def compose(self) -> ComposeResult:
         """Yield the parts from left to right."""
         yield from (PlainText(id=name) for name in ("simulated", "block", "day", "place"))
         yield RouteProgress(1, show_percentage=False, show_eta=False)
-        yield from (PlainText(id=name) for name in ("done", "disk", "battery", "clock"))
+        yield from (PlainText(id=name) for name in ("done", "sync", "disk", "battery", "clock"))
 
     def on_mount(self) -> None:
         """Read the time and battery status now and at regular intervals."""

@@ -1,0 +1,187 @@
+"""A laptop's sync and an office's ingest, each with its side of the pairing.
+
+The command line, the app and the demo all use these functions, and differ only in how they show
+progress and ask the pairing question.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+
+from fieldcam._util import system
+from fieldcam._util.text import format_count
+from fieldcam.errors import RemoteError
+from fieldcam.storage.store.folder import find_database
+from fieldcam.storage.store.signing import format_fingerprint
+from fieldcam.storage.store.store import StoreReader
+from fieldcam.storage.store.tables import update_tables
+from fieldcam.storage.sync import office
+from fieldcam.storage.sync.pull import PullResult
+from fieldcam.storage.sync.push import push_folder, refresh_remote_state
+from fieldcam.storage.sync.remotes import (
+    is_on_same_disk,
+    load_remote_state,
+    open_inbox,
+    open_remote,
+)
+from fieldcam.storage.sync.state import list_remotes, trust_office
+from fieldcam.storage.sync.status import RemoteStatus, SyncStatus, compute_sync_status
+
+DRIVE_FOLDER = "fieldcam-sync"
+"""The folder that a drive gets at its first sync."""
+Ask = Callable[[str], bool]
+"""Answers a pairing question. Only a person who has compared the fingerprint may say yes."""
+
+
+@dataclass(frozen=True, slots=True)
+class Drive:
+    """A drive that is plugged in."""
+
+    name: str
+    folder: Path
+    """The folder on it to sync to, which need not exist."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncResult:
+    """The status after a sync to one remote."""
+
+    status: SyncStatus
+    remote: RemoteStatus
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether trusted offices have confirmed all photos and records."""
+        status = self.status
+        has_photos = status.confirmed == status.captures
+        return has_photos and 0 < status.records == status.records_confirmed
+
+
+def find_drives(data: Path) -> list[Drive]:
+    """Return the writable drives that are plugged in, except the one with the data folder."""
+    known = [folder for folder in map(Path, list_remotes(data)) if folder.is_absolute()]
+    drives = []
+    for root in system.list_media_drives():
+        if not is_on_same_disk(data, str(root)):
+            used = (folder for folder in known if folder.is_relative_to(root) and folder.is_dir())
+            drives.append(Drive(root.name or root.drive, next(used, root / DRIVE_FOLDER)))
+    return drives
+
+
+def sync_to_remote(
+    store: StoreReader, target: str, on_progress: Callable[[int, int], None], ask: Ask
+) -> SyncResult:
+    """Push a data folder to a remote, and read the offices' receipts there.
+
+    Args:
+        store: The data folder.
+        target: The remote's normalized address.
+        on_progress: Receives the number of photos copied and the number to copy. It may raise to
+            cancel the sync. The next one continues after the files that have arrived.
+        ask: Is asked whether to trust each unknown office that has left a receipt.
+
+    Raises:
+        FieldcamError: If the remote is unreachable, full or unsuitable.
+    """
+    data = store.folder.path
+    transport = open_remote(target)
+    with closing(push_folder(store, transport, target)) as steps:
+        for step in steps:
+            if step.total:
+                on_progress(step.done, step.total)
+    state = load_remote_state(data, target, transport)
+    if state.sent != state.log_bytes.keys():
+        raise RemoteError(
+            f"{target} keeps an incomplete log and does not allow replacing it.",
+            "Sync again after the office's next ingest, which removes it within a day.",
+        )
+    result = _load_result(store, target, state.place)
+    for fingerprint in result.remote.unknown_offices:
+        question = (
+            f"An office has left a receipt. Its fingerprint is\n\n  {fingerprint}\n\n"
+            "Does `fieldcam office status` at your office show the same?"
+        )
+        if ask(question):
+            trust_office(data, fingerprint)
+            refresh_remote_state(store, transport, target)
+            result = _load_result(store, target, state.place)
+    return result
+
+
+def _load_result(store: StoreReader, target: str, remote_id: str) -> SyncResult:
+    status = compute_sync_status(store)
+    for remote in status.targets:
+        if (remote.target, remote.place) == (target, remote_id):
+            return SyncResult(status, remote)
+    raise RemoteError(f"{target} has received nothing.", "Check the address, and sync again.")
+
+
+def format_sync_result(result: SyncResult) -> list[str]:
+    """Return two lines, on the remote and on the office, and one more for each problem."""
+    status = result.status
+    remote = result.remote
+    content = format_count(status.records, "record")
+    if status.captures:
+        photos = format_count(remote.sent + remote.confirmed, "photo")
+        content = f"{photos} and {content}"
+    copied = f"{remote.target.removesuffix(':')} now has {content}."
+    if remote.shares_disk and not result.is_confirmed:
+        copied += " It is on this laptop's disk, so it is not a backup."
+    elif remote.place and not remote.shares_disk:
+        copied += " It is safe to unplug the drive."
+    fingerprint = f"This laptop's fingerprint is {status.fingerprint}."
+    if result.is_confirmed:
+        confirmed = "The office has confirmed all of them."
+    elif status.records_confirmed:
+        confirmed = f"The office has confirmed the earlier ones. {fingerprint}"
+    else:
+        confirmed = f"No office has confirmed them yet. {fingerprint}"
+    return [copied, confirmed, *iter_remote_problems(remote)]
+
+
+def iter_remote_problems(remote: RemoteStatus) -> Iterator[str]:
+    """Yield a line for each problem of a remote that needs a person."""
+    for reason in remote.refused:
+        yield f"The office rejected data from {reason}."
+    for fingerprint in remote.unknown_offices:
+        yield (
+            "An unknown office's receipt was ignored. If `fieldcam office status` shows this"
+            f" fingerprint, run: fieldcam sync --trust-office {fingerprint}"
+        )
+    if remote.lacking:
+        yield (
+            f"{format_count(remote.lacking, 'file')} missing or corrupted on the remote. The next"
+            " sync resends the files that are intact here, and `fieldcam verify` lists the others."
+        )
+
+
+def ingest_at_office(
+    data: Path, address: str, ask: Ask, warn: Callable[[str], None] = lambda text: None
+) -> PullResult:
+    """Ingest an inbox into an office's data folder, and leave receipts in the inbox.
+
+    Args:
+        data: The office's data folder, which is created if necessary.
+        address: The inbox's normalized address.
+        ask: Is asked whether to accept each unknown laptop. Its data is ingested in the same run.
+        warn: Receives a warning before the first question.
+    """
+    inbox = open_inbox(address)
+    with office.open_office(find_database(data), inbox) as store:
+        if office.is_other_office(store, inbox):
+            warn(
+                f"This inbox has receipts from another office, so {data} will act as a second"
+                " office. If it replaces that one, run `fieldcam office retire` with the old"
+                " fingerprint."
+            )
+        for device in office.list_unknown_devices(store, inbox):
+            question = (
+                f"A new laptop has synced. Its fingerprint is\n\n  {format_fingerprint(device)}\n\n"
+                "Does one of your laptops show the same after a sync?"
+            )
+            if ask(question):
+                office.admit_device(store, device)
+        result = office.ingest_inbox(store, inbox)
+        update_tables(store)
+    return result
