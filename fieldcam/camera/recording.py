@@ -108,7 +108,7 @@ class RecordedCamera:
             time.sleep(IDLE_S if playback.is_paused else HELD_FRAME_S)
             return self._last
         width, height = self.info.frame_px
-        if (found := self._call(_read_preview, PREVIEW_STEP)) is None:
+        if (found := self.read_frame()) is None:
             if playback is None:
                 return None
             playback.on_end()
@@ -122,6 +122,14 @@ class RecordedCamera:
             time.sleep(max(self._origin_s - due_s, 0.0))
         self._last = Preview(left, PREVIEW_STEP, None, (width // 2, height), time_s)
         return self._last
+
+    def read_frame(self) -> tuple[float, ImageU8] | None:
+        """Decode the next preview, and return its time and (h, w, 3) image, or None at the end."""
+        return self._call(_read_preview, PREVIEW_STEP)
+
+    def rewind(self) -> None:
+        """Go back to the beginning."""
+        self._call(_open, self._path)
 
     def capture(self, deadline_s: float, at_s: float | None = None) -> SideBySideFrame:
         """Return the sharpest of the frames from the last preview to the next, as a file."""

@@ -20,7 +20,7 @@ COMMANDS = {
             "imports:import_captures",
             "Analyze and store the videos of a walk, or a folder of captures.",
         ),
-        "demo": ("demo:play_demo", "Play a recorded walk of two visits."),
+        "demo": ("demo:play_demo", "Play a recorded walk, a retake and a sync."),
         "sync": ("sync:sync", "Push captures to a remote, or pull from one."),
         "backup": (
             "maintenance:backup",

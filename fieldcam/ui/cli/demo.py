@@ -43,13 +43,13 @@ def play_demo(
     data: DataFolder = None,
     viewfinder: Annotated[ListenAddress | None, Parameter(parse=False)] = None,
 ) -> None:
-    """Play a recorded walk of two visits.
+    """Play a recorded walk, a retake and a sync.
 
     The demo uses a separate data folder: the one given with `--data`, or FIELDCAM_DATA with
     `-demo` appended, or else `fieldcam-demo` in the user's data folder.
 
     Args:
-        headless: Print the sizes beside the true ones instead.
+        headless: Print the steps instead, with the sizes beside the true ones.
         season: Skip the walk, and open its finished season.
     """
     is_interactive = not (headless or as_json) and is_terminal()
@@ -87,11 +87,11 @@ def _prepare_folder(given: Path | None, suffix: str = "") -> Path:
 
 
 def _run_headless(data: Path | None, as_json: bool) -> None:
-    """Walk both visits without the app, and print the sizes and the recommendation."""
+    """Walk both visits without the app, and print the sizes, the advice and the sync."""
     from fieldcam.season.queries.forecast import forecast_block
     from fieldcam.storage.store.tables import open_with_tables
     from fieldcam.ui.demo.block import count_sample_clusters, create_block
-    from fieldcam.ui.demo.headless import walk_block
+    from fieldcam.ui.demo.headless import sync_to_office, walk_block
 
     models = load_verified_models(data)
     scans = []
@@ -104,14 +104,17 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
             if not as_json:
                 emit("\n".join(_format_scan(scan)) + "\n")
         season = store.load_season(block)
+        synced, sync_lines = sync_to_office(store)
     found = forecast_block(season).advice
     samples = count_sample_clusters()
     advice = f"{found.title}: {found.reason}"
     code = found.code
     document = {"simulated": True, "note": models.notice, "data": str(path), "scans": scans}
     document |= {"sample_clusters": samples, "recommendation": {"code": code, "text": advice}}
+    document["sync"] = {"photos": synced.status.captures, "confirmed": synced.status.confirmed}
     basis = f"With {samples} more clusters, whose sizes are samples from a table:"
-    emit_either(as_json, document, (basis, advice, "", SIMULATED_NOTICE, models.notice))
+    lines = basis, advice, "", *sync_lines, "", SIMULATED_NOTICE, models.notice
+    emit_either(as_json, document, lines)
 
 
 def _run_season(
@@ -151,6 +154,10 @@ def _format_scan(scan: ComparedScan) -> list[str]:
         ]
         for fruitlet in scan.fruitlets
     ]
-    views = format_count(scan.views, "view")
-    heading = f"Tag {scan.tag}, {scan.date}: {scan.next_step.upper()} after {views}"
-    return [heading, *(f"  {line}" for line in format_table(rows, ">>>>><"))]
+    name = f"Tag {scan.tag}, {scan.date}"
+    lines = []
+    if scan.interrupted_views:
+        views = format_count(scan.interrupted_views, "view")
+        lines.append(f"{name}: RETAKE after {views}. The loop covered too little.")
+    lines.append(f"{name}: {scan.next_step.upper()} after {format_count(scan.views, 'view')}")
+    return lines + [f"  {line}" for line in format_table(rows, ">>>>><")]

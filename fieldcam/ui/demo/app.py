@@ -1,8 +1,9 @@
-"""The app on a recording: the demo's two visits, or its finished season."""
+"""The app on a recording: the demo's two visits and its sync, or its finished season."""
 
+import asyncio
 import math
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 from functools import partial
@@ -17,6 +18,7 @@ from textual.screen import Screen
 from fieldcam.camera.autocapture.machine import PassEnded
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
+from fieldcam.errors import FieldcamError
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store
@@ -24,29 +26,52 @@ from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind
 from fieldcam.types.state import AnalysisState
 from fieldcam.ui.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
+from fieldcam.ui.demo.office import DemoOffice, open_office
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.appearance import Switch
+from fieldcam.ui.tui.dialogs.basic import NoticeDialog
+from fieldcam.ui.tui.dialogs.sync import PairingDialog, SyncDialog
 from fieldcam.ui.tui.runner import run_app
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.check_screen import CHECK_GROUP
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.start_options import Task
+from fieldcam.ui.tui.sync_control import SyncEnded
 from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.tui.widgets.pictures import PICTURE_GROUP
 from fieldcam.ui.web.addresses import ListenAddress
 from fieldcam.vision.model_registry import find_models
+from fieldcam.workflows.syncing import SyncResult
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import Listener
 from fieldcam.workflows.walk.setup import WalkSetup
 
+INTRODUCTION = (
+    "fieldcam measures young apples, to tell whether a tree needs thinning. In this demo, a"
+    " rendered video is the camera. The rest is the real app. It takes under three minutes.",
+    "1. The camera circles a cluster, and you see its sizes.\n"
+    "2. The first loop breaks off, so the app asks for a retake.\n"
+    "3. Four days later, each fruitlet gets its growth rate.\n"
+    "4. The forecast says whether to thin again.\n"
+    "5. The data is synced to a drive, and an office confirms it.",
+    "Two of the 40 clusters are filmed, and the others are samples. During the walk, P pauses,"
+    " and B opens a sharp picture in your browser.",
+)
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."
 PAUSED = "Paused. Press P to go on, or press Ctrl+R to start again."
-YOUR_TURN = "Your turn: click a ring or a fruit to correct the list, and then confirm it."
-TURN_S = 12.0
-"""How long the last list waits for the user, who may only be watching."""
-HOLD_S = 1.5
-"""How long the video stands still once the check is there. The next aim is two seconds later."""
+YOUR_TURN = "Your turn: click a fruit to correct the list, or confirm it as it is."
+AT_OFFICE = "The drive goes to the office, which runs `fieldcam office ingest`."
+RECEIPT = "The laptop reads that receipt at its next sync. The demo will say yes to this office."
+THE_END = "The office has confirmed all photos. That is the whole job. Press Q to quit."
+TURN_S = 10.0
+"""How long a card, the last list and the forecast wait for the user, who may only be watching."""
+READ_S = 4.0
+"""How long it takes to read the retake's reason, or a step of the sync."""
+POLL_S = 0.2
+HOLD_S = 3.0
+"""How long the video stands still once a loop's result is there. The next aim takes two more."""
 
 
 @dataclass(slots=True)
@@ -56,6 +81,7 @@ class DemoRun:
     store: Store
     networks: Path
     """The data folder that may hold custom networks."""
+    office: DemoOffice
     visit_index: int = 0
     playback: Playback = field(default_factory=Playback)
     setup: WalkSetup = field(init=False)
@@ -91,7 +117,7 @@ class DemoRun:
 
 
 class DemoApp(FieldcamApp):
-    """The app that plays both visits without a key, and ends on the recommendation."""
+    """The app that plays both visits and the sync without a key, and ends on the forecast."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
@@ -106,6 +132,11 @@ class DemoApp(FieldcamApp):
         self._is_over = is_over
         self._is_changing = False
         self._captioned: FullScreen | None = None
+        self._pressed_s = -math.inf
+        """When the user last pressed a key."""
+        self._sync_results: asyncio.Queue[SyncResult | None] = asyncio.Queue()
+        assert self.sync is not None  # The demo has a data folder.
+        self.sync.find_drives = lambda: [run.office.drive]
         self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
         run.playback.on_end = partial(self.call_later, self._go_on)
 
@@ -120,20 +151,32 @@ class DemoApp(FieldcamApp):
         super()._begin_walk()
 
     def on_mount(self) -> None:
-        """Keep the caption on whichever screen is shown."""
+        """Say what will happen, and keep the caption on whichever screen is shown."""
+        if not self._is_over:
+            self.run_worker(self._show_card(INTRODUCTION))
         self.screen_change_signal.subscribe(self, self._caption_new_screen)
+
+    def intercept_key(self, key: str) -> bool:
+        """Note that the user is busy, and then treat the key as usual."""
+        self._pressed_s = monotonic()
+        return super().intercept_key(key)
 
     def _caption_new_screen(self, screen: Screen[object]) -> None:
         """Caption a screen, unless a dialog has only closed over it and left its message there."""
         if isinstance(screen, FullScreen) and screen is not self._captioned:
-            self._captioned = screen
             self.call_after_refresh(self._caption)
+
+    def _post_walk_message(self, event: messages.Message) -> None:
+        """Stop the video at the end of a pass, even if the screen is behind."""
+        if isinstance(event, PassEnded):
+            self._run.playback.held_until_s = math.inf
+        super()._post_walk_message(event)
 
     def _handle_walk_message(self, event: messages.Message) -> None:
         """Linger after a pass until its verdict has been read, as an operator would."""
         super()._handle_walk_message(event)
         playback = self._run.playback
-        if isinstance(event, PassEnded):
+        if isinstance(event, PassEnded):  # A state from before that may have ended the hold.
             playback.held_until_s = math.inf
         if playback.held_until_s == math.inf and isinstance(event, messages.Changed):
             is_loading = event.state.analysis.state is AnalysisState.STARTING
@@ -155,9 +198,15 @@ class DemoApp(FieldcamApp):
 
     def _hold_for_check(self) -> None:
         """Hold the video, and start that time again for as long as the check is being loaded."""
-        self._run.playback.held_until_s = monotonic() + (TURN_S if self._is_users_turn else HOLD_S)
-        if any(worker.group == CHECK_GROUP and not worker.is_finished for worker in self.workers):
-            self.set_timer(0.2, self._hold_for_check)
+        hold_s = HOLD_S
+        if self._is_users_turn:
+            hold_s = TURN_S
+        elif self.state is not None and self.state.fruitlets.is_interrupted:
+            hold_s += READ_S  # The next loop begins at once.
+        self._run.playback.held_until_s = monotonic() + hold_s
+        groups = {worker.group for worker in self.workers if not worker.is_finished}
+        if groups & {CHECK_GROUP, PICTURE_GROUP}:
+            self.set_timer(POLL_S, self._hold_for_check)
         elif self._is_users_turn:
             self._caption()
 
@@ -187,6 +236,7 @@ class DemoApp(FieldcamApp):
         count = count_sample_clusters()
         if screen not in self.mounted_screens or not isinstance(screen, FullScreen):
             return
+        self._captioned = screen
         text = BASIS.format(count=count)
         if isinstance(screen, WalkScreen):
             text = PLAYING.format(visit=self._run.visit_index + 1, count=count)
@@ -217,6 +267,7 @@ class DemoApp(FieldcamApp):
     def action_restart(self) -> None:
         """Start again with a new block."""
         self._is_over = False
+        self.workers.cancel_group(self, "ending")
         self._change_visit(0)
 
     def _go_on(self) -> None:
@@ -228,7 +279,59 @@ class DemoApp(FieldcamApp):
             self._change_visit(self._run.visit_index + 1)
         elif not self._is_changing:
             self._is_over = True
-            self.call_later(self.action_growth)
+            self._play_ending()
+
+    @work(group="ending")
+    async def _play_ending(self) -> None:
+        """Show the forecast. Then sync, let the office ingest, and sync again for its receipt."""
+        self.action_growth()
+        self._pressed_s = monotonic()
+        while monotonic() < self._pressed_s + TURN_S or not isinstance(self.screen, FullScreen):
+            await asyncio.sleep(POLL_S)
+        if await self._sync_to_drive() is None:
+            return
+        try:
+            ingested = await asyncio.to_thread(self._run.office.ingest)
+        except FieldcamError as error:
+            self._announce(Notice(str(error), bad=True))
+            return
+        await self._show_card([AT_OFFICE, ingested, RECEIPT])
+        result = await self._sync_to_drive()
+        if result is not None and result.is_confirmed:
+            self._announce(Notice(THE_END))
+
+    async def _sync_to_drive(self) -> SyncResult | None:
+        """Run the app's sync, saying yes for the user, and return its result or None on failure."""
+        assert self.sync is not None
+        self._sync_results = asyncio.Queue()  # The user may have synced before.
+        self.sync.start(str(self._run.office.drive.folder))
+        while self._sync_results.empty():
+            if isinstance(question := self.screen, PairingDialog):
+                await self._close_later(question, READ_S, partial(question.action_answer, True))
+            await asyncio.sleep(POLL_S)
+        result = self._sync_results.get_nowait()
+        if result is not None and isinstance(dialog := self.screen, SyncDialog):
+            await self._close_later(dialog, READ_S, dialog.dismiss)
+        return result
+
+    def on_sync_ended(self, event: SyncEnded) -> None:
+        """Pass the result of a sync to the demo's ending."""
+        self._sync_results.put_nowait(event.result)
+
+    async def _show_card(self, paragraphs: Sequence[str]) -> None:
+        card = NoticeDialog(paragraphs)
+        await self.push_screen(card)
+        await self._close_later(card, TURN_S, card.dismiss)
+
+    async def _close_later(
+        self, dialog: Screen[Any], delay_s: float, close: Callable[[], object]
+    ) -> None:
+        """Close a dialog once it has been read, unless the user does that first."""
+        due_s = monotonic() + delay_s
+        while dialog in self.screen_stack:
+            if monotonic() > due_s and self.screen is dialog:
+                close()
+            await asyncio.sleep(POLL_S)
 
     def _change_visit(self, visit_index: int) -> None:
         if not self._is_changing:
@@ -250,9 +353,9 @@ def run_demo(
 
     With `is_season`, the folder at `path` already has both visits, and the app opens on the advice.
     """
-    with open_with_tables(path, DataKind.SIMULATED) as store:
+    with open_with_tables(path, DataKind.SIMULATED) as store, open_office(path) as office:
         lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
-        run = DemoRun(store, networks)
+        run = DemoRun(store, networks, office)
         if is_season:
             run.resume_season()
         else:

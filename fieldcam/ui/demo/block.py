@@ -11,7 +11,7 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
-from fieldcam.camera.recording import Playback, RecordedCamera
+from fieldcam.camera.recording import Playback
 from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.queries.calibration import store_fixed_calibration
@@ -19,6 +19,7 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting
 from fieldcam.types.state import WorkerConfig
+from fieldcam.ui.demo.camera import DemoCamera
 from fieldcam.ui.demo.truth import load_truth
 from fieldcam.workflows.walk.live_walk import WalkConfig
 
@@ -52,7 +53,7 @@ class RecordedVisit:
 
     def configure_walk(self, store: Store, networks: Path, playback: Playback) -> WalkConfig:
         """Return a walk whose camera is the video. `networks` may hold custom networks."""
-        camera = partial(RecordedCamera, self.video, self.started_at, playback, simulated=True)
+        camera = partial(DemoCamera, self.video, self.started_at, playback, self.day == DAYS[0])
         stored = store_fixed_calibration(store, CALIBRATION)
         analysis = WorkerConfig(CALIBRATION, data=networks)
         return WalkConfig(camera, analysis, calibration=stored, frame_s=None)

@@ -4,11 +4,13 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import date, datetime
+from functools import partial
 from pathlib import Path
 from shutil import rmtree
 
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
+from fieldcam._util.text import format_count
 from fieldcam.camera.recording import Playback
 from fieldcam.errors import InputError
 from fieldcam.season.commands.location import VisitState
@@ -18,7 +20,9 @@ from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
+from fieldcam.ui.demo.office import open_office
 from fieldcam.ui.demo.truth import TrueFruitlet, load_truth
+from fieldcam.workflows.syncing import SyncResult, format_sync_result, sync_to_remote
 from fieldcam.workflows.walk.headless import walk_to_end
 from fieldcam.workflows.walk.live_walk import WalkConfig
 
@@ -43,6 +47,8 @@ class ComparedScan:
 
     tag: int
     date: date
+    interrupted_views: int
+    """The views of the loops that covered too little, and had to be retaken."""
     views: int
     next_step: NextStep
     fruitlets: tuple[ComparedFruitlet, ...]
@@ -59,6 +65,22 @@ def walk_block(store: Store, block: EntryId, networks: Path) -> Iterator[Compare
         visit = OpenVisit(store, open_visit(store, block, recorded.day))
         _play(visit, recorded, networks)
         yield from (_compare_scan(visit.now, recorded, tag_id) for tag_id in recorded.tag_ids)
+
+
+def sync_to_office(store: Store) -> tuple[SyncResult, list[str]]:
+    """Sync to a temporary drive, have a temporary office ingest that, and fetch the receipt.
+
+    Returns:
+        The result of the last sync, and a line on each of the three steps.
+    """
+    with open_office(store.folder.path) as office:
+        target = str(office.drive.folder)
+        sync = partial(sync_to_remote, store, target, lambda *_: None, lambda question: True)
+        photos = format_count(sync().remote.sent, "photo")
+        ingested = office.ingest()
+        result = sync()
+    _, receipt, *problems = format_sync_result(result)
+    return result, [f"Synced {photos} to a temporary drive.", ingested, receipt, *problems]
 
 
 def write_season(path: Path, networks: Path) -> None:
@@ -114,7 +136,10 @@ def _compare_scan(now: VisitState, recorded: RecordedVisit, tag_id: int) -> Comp
                 true_rate_mm_per_day=true_rate,
             )
         )
-    return ComparedScan(tag_id, recorded.day, len(listed.used), listed.final_step, tuple(rows))
+    scan = now.season.get_scan(tag_id, now.day)
+    interrupted = len(scan.active) - len(scan.conclusive)
+    views = len(listed.used)
+    return ComparedScan(tag_id, recorded.day, interrupted, views, listed.final_step, tuple(rows))
 
 
 def identify_detections(
@@ -125,7 +150,7 @@ def identify_detections(
     found = {}
     for capture in now.season.get_scan(tag_id, now.day).captures:
         time_s = (capture.taken.exposure.taken_at - started_at).total_seconds()
-        if capture.result:
+        if capture.result and time_s >= 0:  # The earlier ones are of the false start.
             for fruitlet in now.season.load_view(capture).fruitlets:
                 found[DetectionRef(capture.id, fruitlet.id)] = truth.find_fruitlet(
                     time_s, fruitlet.center_px

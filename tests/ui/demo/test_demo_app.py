@@ -1,5 +1,6 @@
 """The demo in a terminal."""
 
+import re
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -11,19 +12,59 @@ from fieldcam.storage.store.store import open_read_only
 from fieldcam.ui.demo.app import run_demo
 
 pytestmark = pytest.mark.integration
-CTRL_Q, CTRL_R = "\x11", "\x12"
+CTRL_Q, CTRL_R, ESCAPE = "\x11", "\x12", "\x1b[27u"
+PHOTO_CELL = re.compile(r"\x1b\[38;2;[\d;]+;48;2;([\d;]+)m▀")
+PATIENCE_S = 300
 
 
-def test_demo_pauses_restarts_and_ends_on_the_recommendation(tmp_path: Path) -> None:
+@pytest.fixture(autouse=True)
+def plain_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Give the demo true color. A `Terminal` answers no query, so it has no pixel graphics."""
+    monkeypatch.setenv("TERM", "xterm-256color")
+    monkeypatch.setenv("COLORTERM", "truecolor")
+    monkeypatch.setenv("LC_ALL", "C.UTF-8")
+    for name in "NO_COLOR", "FIELDCAM_IMAGES":
+        monkeypatch.delenv(name, raising=False)
+
+
+def test_demo_shows_the_whole_job_without_a_key(tmp_path: Path) -> None:
     with Terminal(partial(run_demo, tmp_path / "demo", tmp_path), (120, 36)) as terminal:
+        terminal.wait_for("rendered video")
+        terminal.wait_for("RETAKE", patience_s=PATIENCE_S)
+        terminal.wait_for("covered too little")
+        assert len(set(PHOTO_CELL.findall(terminal.seen))) > 100
+        for text in (
+            "Confirm 4 fruitlets",
+            "photos to sync",
+            "Visit 2 of 2",
+            "fast",
+            "THIN AGAIN",
+            "left a receipt on the drive",
+            "Trust this office?",
+            "The office has confirmed all of them",
+            "the whole job",
+        ):
+            terminal.wait_for(text, patience_s=PATIENCE_S)
+        terminal.press(CTRL_Q)
+        assert terminal.ended() == 0
+
+
+def test_demo_pauses_and_starts_again(tmp_path: Path) -> None:
+    with Terminal(partial(run_demo, tmp_path / "demo", tmp_path), (120, 36)) as terminal:
+        terminal.wait_for("rendered video")
+        terminal.press(" ")
         terminal.wait_for("CIRCLE")
         terminal.press("p")
         terminal.wait_for("Paused")
+        terminal.press("s")
+        terminal.wait_for("The drive DEMO")
+        terminal.press("s")  # A dialog passes a key that it lacks on to the app.
+        terminal.press(ESCAPE)
         terminal.forget()
         terminal.press(CTRL_R)
-        for text in ("Hollow 2", "Visit 2 of 2", "samples from a table", "Crop load"):
-            terminal.wait_for(text, patience_s=240)
+        for text in "Hollow 2", "CIRCLE":
+            terminal.wait_for(text, patience_s=PATIENCE_S)
         terminal.press(CTRL_Q)
         assert terminal.ended() == 0
     with closing(open_read_only(tmp_path / "demo")) as store:
-        assert [len(each.visits) for each in store.iter_seasons()] == [1, 2]
+        assert [len(season.visits) for season in store.iter_seasons()] == [1, 1]

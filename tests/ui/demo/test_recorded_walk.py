@@ -14,12 +14,14 @@ from support.walks.stored import list_actions
 from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import open_read_only, open_store
+from fieldcam.storage.sync.state import list_remotes
 from fieldcam.types import Action, DataKind
 from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.ui.cli import main
 from fieldcam.ui.demo import headless
 from fieldcam.ui.demo.app import DemoRun, iter_gps_notices
 from fieldcam.ui.demo.block import FOLDER, VISITS, create_block
+from fieldcam.ui.demo.office import open_office
 from fieldcam.ui.demo.truth import load_truth
 from fieldcam.worker.supervisor import Supervisor
 
@@ -67,8 +69,17 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     assert {(e.taken.exposure.simulated, e.taken.left.name[-4:]) for e in captures} == {
         (True, ".jpg")
     }
-    # Two views from the far sides fail the check of the stereo pair.
-    assert actions == {Action.ACCEPT: 4 * PASS_VIEWS - 2, Action.RETAKE: 2}
+    # Two views from the far sides fail the check of the stereo pair, and two are the false start.
+    assert actions == {Action.ACCEPT: 4 * PASS_VIEWS - 2, Action.RETAKE: 4}
+
+
+@pytest.mark.integration
+def test_first_loop_is_retaken_and_the_office_confirms_all_photos(walked_demo: WalkedDemo) -> None:
+    document = walked_demo.document
+    assert [scan["interrupted_views"] for scan in document["scans"]] == [2, 0, 0, 0]
+    photos = 4 * PASS_VIEWS + 2
+    assert document["sync"] == {"photos": photos, "confirmed": photos}
+    assert not list_remotes(walked_demo.folder)
 
 
 @pytest.mark.integration
@@ -142,8 +153,9 @@ def test_season_without_a_terminal_names_its_folder(
 def test_season_is_the_finished_block_even_after_a_restart(
     walked_demo: WalkedDemo, tmp_path: Path
 ) -> None:
-    with open_store(copytree(walked_demo.folder, tmp_path / "season"), DataKind.SIMULATED) as store:
-        (finished,), run = store.load_catalog().blocks, DemoRun(store, tmp_path)
+    folder = copytree(walked_demo.folder, tmp_path / "season")
+    with open_store(folder, DataKind.SIMULATED) as store, open_office(folder) as office:
+        (finished,), run = store.load_catalog().blocks, DemoRun(store, tmp_path, office)
         run.begin(0)
         run.resume_season()
         assert run.setup.block == finished.id

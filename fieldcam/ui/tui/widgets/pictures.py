@@ -45,6 +45,8 @@ from fieldcam.ui.tui.widgets.sketch import (
 )
 from fieldcam.ui.tui.widgets.strip import StripSketch
 
+PICTURE_GROUP = "picture"
+"""The group of the workers that draw."""
 LOADING = "Loading the picture."
 KITTY_CELL_PX = (8, 16)
 """The terminal scales these pictures, so no time is spent on the pixels of a sharp display."""
@@ -216,7 +218,7 @@ class Picture(Widget):
             self._draw(self.size)
 
     # Without a description, Textual would format the arguments for every frame.
-    @work(thread=True, group="picture", exit_on_error=False, description="picture")
+    @work(thread=True, group=PICTURE_GROUP, exit_on_error=False, description="picture")
     def _draw(self, cells: Cells) -> None:
         # A finished Textual worker is in a reference cycle. If the sketch were its argument, every
         # live frame would stay in memory until the garbage collector ran.
