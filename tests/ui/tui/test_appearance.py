@@ -150,7 +150,7 @@ def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: 
             await driven.send(with_step(replace(state, shown=moved), NextStep.LEFT))
             assert (driven.get_drawn("#main").pixels is None) is bool(reason)
             assert reason in driven.read("#main")
-            assert "5 of 5" in driven.text
+            assert "5 sized" in driven.text
         await driven.send(state)
         await driven.send(AIM)
         assert driven.get_drawn("#main").pixels is None

@@ -10,7 +10,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.season.commands.state import WalkState, WalkSummary
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept, Skipped
-from fieldcam.types import ReasonCode, ScanState, Status
+from fieldcam.types import ReasonCode, ScanState, Status, WalkRoute
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
@@ -107,6 +107,24 @@ def test_done_says_the_count_and_names_the_next_tag(tmp_path: Path) -> None:
     assert band.speech == "5, done" and "tag 21" in band.sentence
 
 
+@pytest.mark.parametrize("is_planned", [True, False])
+def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool) -> None:
+    def list_requests(state: WalkState) -> list[str]:
+        sentence = build_band(state, None).sentence
+        return [word for word in ("Confirm the", "#", "sync", "Next") if word in sentence]
+
+    stops = tuple(replace(stop, state=ScanState.MEASURED, is_to_count=True) for stop in ROUTE.stops)
+    summary = WalkSummary(4, 0, 0, visited_before=True)
+    done = verdict(tmp_path, Status.ACCEPT)
+    done = replace(done, route=WalkRoute(stops, is_planned), next_tag=None, summary=summary)
+    confirmed = replace(done, fruitlets=replace(done.fruitlets, is_confirmed=True))
+    counted_stops = tuple(replace(stop, counted=5) for stop in stops)
+    counted = replace(confirmed, route=WalkRoute(counted_stops, is_planned))
+    steps = done, confirmed, counted
+    assert list(map(list_requests, steps)) == [["Confirm the"], ["#"], ["sync"]]
+    assert [look(state)[1] for state in steps] == ["✓ DONE", "✓ DONE", "✓ ALL DONE"]
+
+
 def test_flaws_and_warnings_are_named(tmp_path: Path) -> None:
     drift = build_band(verdict(tmp_path, Status.CONFIRM, ReasonCode.CALIBRATION_DRIFT), None)
     assert drift.tone is Tone.ASK and ReasonCode.CALIBRATION_DRIFT in drift.sentence
@@ -123,7 +141,7 @@ def test_all_done_only_if_nothing_was_left_out() -> None:
         summary = WalkSummary(4, 0, 0, (11, 12), is_later)
         band = build_band(replace(ended(*[done] * 4), summary=summary), None)
         assert (band.tone, band.headline) == (Tone.GOOD, "✓ ALL DONE")
-        assert "tags 11, 12" in band.sentence and ("Press G" in band.sentence) is is_later
+        assert "tags 11, 12" in band.sentence and ("forecast" in band.sentence) is is_later
 
 
 def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:

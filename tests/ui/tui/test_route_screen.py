@@ -68,7 +68,6 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
 def test_a_marked_cluster_is_counted_on_the_walk_or_on_its_own_screen(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(cluster.state)
-        assert "press #" in driven.read("#sentence")
         await driven.press("number_sign", "6", "enter", "o")
         assert "11#" in driven.read("#trees")
         await driven.press("v")

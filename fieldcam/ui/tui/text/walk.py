@@ -145,9 +145,9 @@ def build_end_band(state: WalkState) -> Band:
     if rest := format_unfinished(state.route):
         return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press {get_key_label('O')} to go there.")
     summary = state.summary
-    sentence = "Walk again in three or more days."
+    sentence = f"Press {get_key_label('S')} to sync. The next visit is in three or more days."
     if summary is None or summary.visited_before:
-        sentence = f"Press {get_key_label('G')} to see whether to thin again."
+        sentence = f"Press {get_key_label('S')} to sync. {get_key_label('G')} shows the forecast."
     if summary is not None and summary.overridden_tags:
         sentence += f" Kept despite a flaw: {format_tags(summary.overridden_tags)}."
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
@@ -234,26 +234,37 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
 
 
 def _announce_done(state: WalkState) -> Band:
-    """Return the band for a scan that needs no more views."""
+    """Return the band for a scan that needs no more views, with the one thing to do next."""
     listed = state.fruitlets
     result = state.shown.result if state.shown else None
+    is_open = bool(listed.used) and not listed.is_confirmed
     sized = listed.count(Presence.SIZED)
-    tally = format_tally(listed)
-    parts = [_format_next(state)]
-    if result is not None and result.verdict.status is Status.CONFIRM:
-        parts += [reason.text for reason in result.verdict.reasons]
-    tone = Tone.GOOD if len(parts) == 1 else Tone.ASK
-    badge = tally and f"✓ {tally}"
-    headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
-    if not listed.used:
-        return Band(tone, headline, " ".join(parts))
-    if listed.is_confirmed:
-        parts.insert(0, "Confirmed.")
+    tone = Tone.GOOD
+    headline = "✓ DONE"
     speech = f"{sized}, done"
-    if is_count_due(state):
-        parts.insert(0, f"Count its fruitlets, and press {get_key_label('#')}.")
-        speech += ", count it"
-    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, speech, is_result=True)
+    if is_open and result is not None and result.verdict.status is Status.CONFIRM:
+        tone = Tone.ASK
+        instruction = " ".join(reason.text for reason in result.verdict.reasons[:1])
+    elif is_open and (is_count_due(state) or _is_walk_over(state)):
+        instruction = "Confirm the list."
+        speech += ", confirm it"
+    elif listed.used and is_count_due(state):
+        instruction = f"Count the fruitlets by eye, and press {get_key_label('#')}."
+        speech = "count it"
+    else:
+        headline = "✓ ALL DONE" if _is_walk_over(state) else headline
+        instruction = _format_next(state)
+    if not listed.used:
+        return Band(tone, headline, instruction)
+    outcome = "Confirmed." if listed.is_confirmed else f"{format_count(sized, 'fruitlet')} sized."
+    badge = f"✓ {format_tally(listed)}"
+    return Band(tone, headline, f"{outcome} {instruction}", badge, Tune.DONE, speech, True)
+
+
+def _is_walk_over(state: WalkState) -> bool:
+    """Return whether no cluster is left. On a first visit, only a planned route has an end."""
+    is_known = state.route.planned or (state.summary is not None and state.summary.visited_before)
+    return is_known and state.route.is_complete
 
 
 def is_count_due(state: WalkState) -> bool:
@@ -271,7 +282,7 @@ def _format_next(state: WalkState) -> str:
         is_same = here is not None and here.tree == stop.tree
         tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
-    if not route.planned:
+    if not (route.planned or _is_walk_over(state)):
         return f"Aim at the next tag. {format_menu_hint('Next tree')} first if it is on another."
     return build_end_band(state).sentence
 
