@@ -1,7 +1,8 @@
 """Walk the demo's loops through the real drivers, from emulated cameras that follow the clock.
 
-The whole app runs in a terminal with sixel graphics. The hand aims until the pass starts, circles
-in seven seconds whatever the app does, turns away, and waits for the list. This needs umockdev.
+The whole app runs in a terminal with sixel graphics, and in a plain one. Both are compared with the
+base's walk with sixel. The hand aims until the pass starts, circles in seven seconds whatever the
+app does, turns away, and waits for the list. This needs umockdev.
 """
 
 import math
@@ -11,7 +12,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
-from itertools import chain
 from pathlib import Path
 from statistics import quantiles
 from tempfile import TemporaryDirectory
@@ -34,6 +34,7 @@ from benchmarks.demo_walk import CpuMeter, list_times_s, read_log, read_terminal
 from benchmarks.figures import Figure, Outcome, Run, compare_runs
 from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
 from fieldcam.ui.demo.block import VISITS
+from fieldcam.ui.tui.appearance import ImageStyle
 
 
 class Driver(StrEnum):
@@ -53,6 +54,8 @@ EMULATOR_CPU = Figure("CPU time of the emulator during a loop")
 LIST = Figure("end of the loop to its list", goal=0.5)
 KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
 BROKEN = Figure("loops that are not one complete pass of eight views", "%", 1, limit=100 * 2 / 36)
+PICTURE = Figure("time between live pictures", "ms", limit=250)
+BROKEN_PLAIN = Figure("such loops in a plain terminal", "%", limit=0)
 UNLIMITED = APP_CPU, EMULATOR_CPU
 """These grow with the number of previews, and only explain the other figures."""
 MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
@@ -65,6 +68,8 @@ class Loop:
     figures: Run
     is_whole: bool
     key_delays_s: list[float]
+    picture_ms: float = math.inf
+    """The mean time between the live pictures that were sent to the terminal."""
 
 
 class Hand:
@@ -195,7 +200,8 @@ class Operator:
         }
         is_whole = len(ends) == 1 and ends[0]["is_complete"] and ends[0]["views"] >= MIN_VIEWS
         during_pass_s = [delay for at_s, delay in key_delays_s.items() if at_s <= ends[-1]["at_s"]]
-        return Loop(figures, is_whole, during_pass_s)
+        pictures = sum(start_s < at_s < end_s for at_s in list_times_s(log, "Picture"))
+        return Loop(figures, is_whole, during_pass_s, 1000 * LOOP_S / max(pictures, 1))
 
 
 def measure_spread_deg(views_s: list[float]) -> float:
@@ -205,11 +211,13 @@ def measure_spread_deg(views_s: list[float]) -> float:
     return float(np.linalg.norm(path_deg[:, None] - views_deg, axis=2).min(axis=1).max())
 
 
-def walk_visit(driver: Driver, checkout: Checkout, folder: Path, index: int) -> list[Loop]:
+def walk_visit(
+    driver: Driver, checkout: Checkout, style: ImageStyle, folder: Path, index: int
+) -> list[Loop]:
     """Start the app on the data in a folder, and walk the loops of one of the demo's visits."""
     (folder / "log").write_text("")
     hand = Hand()
-    command = logged_walk.__file__, folder, str(index)
+    command = logged_walk.__file__, folder, str(index), style
     with (
         attach_camera(driver, VISITS[index].video, hand) as variables,
         checkout.start_in_terminal(*command, variables=variables) as terminal,
@@ -221,16 +229,16 @@ def walk_visit(driver: Driver, checkout: Checkout, folder: Path, index: int) -> 
         return [operator.circle(number * PASS_S) for number in range(len(VISITS[index].tag_ids))]
 
 
-def walk_block(driver: Driver, checkout: Checkout) -> list[Loop]:
+def walk_block(driver: Driver, checkout: Checkout, style: ImageStyle) -> list[Loop]:
     """Walk the four loops of both visits."""
     loops = []
     with TemporaryDirectory() as folder:
         for index in range(len(VISITS)):
-            loops += walk_visit(driver, checkout, Path(folder), index)
+            loops += walk_visit(driver, checkout, style, Path(folder), index)
     return loops
 
 
-def compare_loops(driver: Driver, loops: list[Loop], base_loops: list[Loop]) -> Iterator[Outcome]:
+def compare_loops(name: str, loops: list[Loop], base_loops: list[Loop]) -> Iterator[Outcome]:
     """Yield one camera's figures, which are medians over its loops, with their limits."""
 
     def summarize_keys_ms(some: list[Loop]) -> list[float]:
@@ -240,20 +248,33 @@ def compare_loops(driver: Driver, loops: list[Loop], base_loops: list[Loop]) -> 
     outcomes = compare_runs([loop.figures for loop in loops], [loop.figures for loop in base_loops])
     outcomes.append(Outcome(KEY_PRESS, summarize_keys_ms(loops), summarize_keys_ms(base_loops)))
     for outcome in outcomes:
-        named = replace(outcome.figure, name=f"{driver}: {outcome.figure.name}")
+        named = replace(outcome.figure, name=f"{name}: {outcome.figure.name}")
         max_ratio = math.inf if outcome.figure in UNLIMITED else outcome.max_ratio
         yield replace(outcome, figure=named, max_ratio=max_ratio)
 
 
 def compare_with(base: Checkout, run_count: int, drivers: Sequence[Driver]) -> Iterator[Outcome]:
     """Walk with each camera, with the base and with this checkout by turns."""
-    are_whole = []
+
+    def walk_with_each_style(driver: Driver, checkout: Checkout) -> list[list[Loop]]:
+        styles = [ImageStyle.SIXEL] if checkout is base else [ImageStyle.SIXEL, ImageStyle.BLOCKS]
+        return [walk_block(driver, checkout, style) for style in styles]
+
+    all_sixel = []
+    all_plain = []
     for driver in drivers:
-        runs, base_runs = run_by_turns(partial(walk_block, driver), base, run_count)
-        loops = list(chain(*runs))
-        base_loops = list(chain(*base_runs))
-        yield from compare_loops(driver, loops, base_loops)
-        whole, base_whole = (sum(loop.is_whole for loop in some) for some in (loops, base_loops))
-        sys.stderr.write(f"{driver}: {whole} of {len(loops)} loops are whole, base {base_whole}.\n")
-        are_whole += [loop.is_whole for loop in loops]
-    yield Outcome(BROKEN, [100 * are_whole.count(False) / len(are_whole)])
+        runs, base_runs = run_by_turns(partial(walk_with_each_style, driver), base, run_count)
+        base_loops = [loop for (loops,) in base_runs for loop in loops]
+        sixel = [loop for loops, _ in runs for loop in loops]
+        plain = [loop for _, loops in runs for loop in loops]
+        yield from compare_loops(driver, sixel, base_loops)
+        yield from compare_loops(f"{driver}, plain", plain, base_loops)
+        picture = replace(PICTURE, name=f"{driver}, plain: {PICTURE.name}")
+        yield Outcome(picture, [loop.picture_ms for loop in plain])
+        whole = [sum(loop.is_whole for loop in loops) for loops in (sixel, plain, base_loops)]
+        sys.stderr.write(f"{driver}: of {len(sixel)} loops, these are whole: {whole}")
+        sys.stderr.write(" with sixel, in a plain terminal, and in the base.\n")
+        all_sixel += sixel
+        all_plain += plain
+    for figure, loops in (BROKEN, all_sixel), (BROKEN_PLAIN, all_plain):
+        yield Outcome(figure, [100 * sum(not loop.is_whole for loop in loops) / len(loops)])

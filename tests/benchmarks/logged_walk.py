@@ -1,9 +1,11 @@
-"""The app with whichever camera is attached, and a log of its walk: `logged_walk.py FOLDER VISIT`.
+"""The app with whichever camera is attached, and a log of its walk.
 
+The arguments are the folder, the index of the demo's visit, and the value of `FIELDCAM_IMAGES`.
 The base commit runs this same file, so it may use only what both versions have.
 """
 
 import json
+import os
 import sys
 from pathlib import Path
 from time import monotonic, time
@@ -36,8 +38,9 @@ def answer_key(app: FieldcamApp, event: Key) -> None:
         app.screen.show_notice(Notice(f"{ANSWER} {monotonic()}"))
 
 
-def main(folder: Path, visit_index: int) -> None:
+def main(folder: Path, visit_index: int, image_style: str) -> None:
     analyze = PreviewProcess.analyze
+    write_pixels = FieldcamApp.write_pixels
 
     def record(kind: str, **values: object) -> None:
         log.write(json.dumps({"kind": kind, "at_s": monotonic()} | values) + "\n")
@@ -46,6 +49,12 @@ def main(folder: Path, visit_index: int) -> None:
         result = analyze(process, frame, file)
         record("Analyzed")
         return result
+
+    def record_picture(app: FieldcamApp, text: str, may_drop: bool = False) -> bool:
+        is_sent = write_pixels(app, text, may_drop)
+        if is_sent and may_drop:  # Only a live picture may be dropped.
+            record("Picture")
+        return is_sent
 
     def record_message(message: messages.Message) -> None:
         match message:
@@ -71,6 +80,8 @@ def main(folder: Path, visit_index: int) -> None:
         return config.start_walk(store, store.ensure_visit(block, DAYS[visit_index]), notify)
 
     use_sixel(folder)
+    os.environ.update(FIELDCAM_IMAGES=image_style, COLORTERM="truecolor", LC_ALL="C.UTF-8")
+    FieldcamApp.write_pixels = record_picture  # type: ignore[method-assign, assignment]
     PreviewProcess.analyze = record_preview  # type: ignore[method-assign, assignment]
     FieldcamApp.on_key = answer_key  # type: ignore[method-assign, assignment]
     with (
@@ -82,4 +93,4 @@ def main(folder: Path, visit_index: int) -> None:
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), int(sys.argv[2]))
+    main(Path(sys.argv[1]), int(sys.argv[2]), sys.argv[3])
