@@ -37,21 +37,22 @@ RECORDED = 2
 """The clusters of the second visit that the animation shows."""
 DISPLAY, CELLS, SCREEN_PX = ":73", "120x36", (1200, 720)
 XTERM = (
-    *("xterm", "-ti", "vt340", "-tn", "xterm-256color", "-xrm", "*numColorRegisters: 256"),
+    *("xterm", "-tn", "xterm-256color"),
     *("-fa", "DejaVu Sans Mono", "-fs", "12", "-b", "0", "-bw", "0", "-geometry", f"{CELLS}+0+0"),
 )
+SIXEL = "-ti", "vt340", "-xrm", "*numColorRegisters: 256"
 FRAME_S, MAX_BYTES, PATIENCE_S = 0.2, 2_500_000, 180.0
 
 
 @contextmanager
-def open_terminal(folder: Path) -> Iterator[None]:
-    """Show the demo on the virtual display."""
+def open_terminal(folder: Path, *options: str) -> Iterator[None]:
+    """Show the demo on the virtual display, in an xterm with some more options."""
     os.environ.update(DISPLAY=DISPLAY, LANG="C.UTF-8", XDG_STATE_HOME=str(folder.parent))
     demo = (sys.executable, "-m", "fieldcam", "demo", "--data", str(folder))
     app = ("env", "COLORTERM=truecolor", *demo)
     screen = "{}x{}x24".format(*SCREEN_PX)
     with ExitStack() as stack:
-        for command in ("Xvfb", DISPLAY, "-screen", "0", screen), (*XTERM, "-e", *app):
+        for command in ("Xvfb", DISPLAY, "-screen", "0", screen), (*XTERM, *options, "-e", *app):
             stack.callback(stack.enter_context(subprocess.Popen(command)).terminate)
             sleep(2)
         yield
@@ -83,7 +84,11 @@ def record(until: Callable[[], object]) -> list[tuple[float, Image.Image]]:
 
 
 def save_recording(frames: list[tuple[float, Image.Image]]) -> None:
-    """Save frames as an animation in real time, at the best quality that is small enough."""
+    """Save frames as an animation in real time, at the best quality that is small enough.
+
+    The last frame comes first, so that a page which does not play it shows measured fruit.
+    """
+    frames = [(frames[0][0] - 2, frames[-1][1]), *frames]
     images = [image.resize((900, 540), Image.Resampling.LANCZOS) for _, image in frames]
     durations_ms = [round(1000 * (b[0] - a[0])) for a, b in pairwise(frames)] + [1500]
     path = TUTORIAL.with_name("walk.webp")
@@ -94,24 +99,28 @@ def save_recording(frames: list[tuple[float, Image.Image]]) -> None:
             return
 
 
-def save_screens(folder: Path) -> None:
-    """Watch the demo, and save its second visit, the forecast and the Calipers screen."""
+def record_second_visit(folder: Path) -> list[tuple[float, Image.Image]]:
+    """Watch the demo, and return its second visit from the first aim to the last check."""
 
-    def has_scanned(visit: int, clusters: int) -> bool:
-        state = load_state(folder, visit)
-        stops = state.route.stops[:clusters] if state and not state.waiting else ()
-        return sum(stop.state is ScanState.MEASURED for stop in stops) >= clusters
+    def has_scanned() -> bool:
+        state = load_state(folder, 1)
+        stops = state.route.stops[:RECORDED] if state and not state.waiting else ()
+        return sum(stop.state is ScanState.MEASURED for stop in stops) >= RECORDED
 
     sleep(5)
-    while load_state(folder, 1) is None:
-        sleep(0.5)
-    sleep(2)
-    frames = record(lambda: has_scanned(1, RECORDED))
+    while (state := load_state(folder, 1)) is None or state.shown is None:
+        sleep(0.2)
+    frames = record(has_scanned)
     # The demo holds the last check, whose picture takes a moment to load.
     end_s = monotonic() + TURN_S / 3
-    frames += record(lambda: monotonic() > end_s)
+    return frames + record(lambda: monotonic() > end_s)
+
+
+def save_screens(folder: Path) -> None:
+    """Save the demo's second visit, the forecast and the Calipers screen."""
+    frames = record_second_visit(folder)
     save("walk.jpg", frames[-1][1])
-    sleep(TURN_S + 12)
+    sleep(TURN_S + 4)
     save("growth.png")
     press("Escape", "m", "9", "period", "4")
     sleep(2)
@@ -163,7 +172,9 @@ def save_overlay(folder: Path) -> None:
 
 def main() -> None:
     with TemporaryDirectory() as name:
-        with open_terminal(folder := Path(name) / "demo"):
+        with open_terminal(folder := Path(name) / "plain"):
+            save("walk-plain.png", record_second_visit(folder)[-1][1])
+        with open_terminal(folder := Path(name) / "demo", *SIXEL):
             save_screens(folder)
         save_overlay(folder)
         asyncio.run(save_viewfinder(Path(name) / "viewfinder"))
