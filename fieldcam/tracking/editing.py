@@ -143,27 +143,33 @@ class EditableList:
         return self._store(replace(checked, rows=(*checked.rows, row), search_after=last_view))
 
     def confirm(self, is_at_tree: bool) -> Self:
-        """Say that the rows are the cluster's and, at the tree, that the missing ones fell."""
+        """Say that the rows are the cluster's and, at the tree, that the missing ones fell.
+
+        The list of an interrupted pass says nothing about its missing fruitlets. Any warning of an
+        imported view counts as seen.
+        """
+        is_whole = is_at_tree and not self.listed.is_partial
         checked = self._snapshot()
         missing = []
         for row in self.listed.fruitlets:
             if row.is_present or self.listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
                 continue
             absence = Absence.NOT_SEEN
-            if row.is_fall_stated or (is_at_tree and row.is_listed):
+            if row.is_fall_stated or (is_whole and row.is_listed):
                 absence = Absence.STATED_FALL
             elif row.presence is Presence.FALLEN:
                 absence = Absence.INFERRED_FALL
             missing.append(MissingRow(row.number, absence, self._locate(row.earlier_refs)))
         present = self.listed.present
-        if is_at_tree:
+        if is_whole:
             checked = replace(checked, counted=present)
         if Disagreement.GAINED_FRUIT in self.listed.disagreements:
             checked = replace(checked, accepted_gain=self._count_new_rows())
         confirmation = Confirmation(
             present, checked.counted == present or self.scan.checked.is_bare
         )
-        return self._store(replace(checked, confirmation=confirmation, missing=tuple(missing)))
+        checked = replace(checked, confirmation=confirmation, missing=tuple(missing))
+        return self._store(checked, dataclasses.replace(self.scan, is_ready=True))
 
     def confirm_none(self, is_bare: bool) -> Self:
         """Say that none of the fruit in the views is the cluster's, and whether it has none."""

@@ -82,12 +82,11 @@ MAX_DUPLICATE_SD = 2.8
 def is_usable(view: View) -> bool:
     """Return whether a view's quality is good enough to use its sizes.
 
-    It is if the operator kept the view, or if its verdict is not RETAKE. Despite a
-    RETAKE, it is usable if the tag is not far outside the working range and no flaw biases the
-    sizes.
+    It is if its verdict is not RETAKE. Despite a RETAKE, it is usable if the tag is not far outside
+    the working range and no flaw biases the sizes.
     """
     result = view.result
-    if view.is_kept or result.verdict.status is not Status.RETAKE:
+    if result.verdict.status is not Status.RETAKE:
         return True
     working = result.calibration.working_range
     range_mm = result.tag.range_mm if result.tag else None

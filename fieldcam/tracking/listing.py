@@ -93,12 +93,14 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
 
     positions = list(position_estimates.values())
     used_views = [view for view in scan.views if view in dict(reconstruction.poses)]
+    used_ids = tuple(view.id for view in used_views)
+    is_partial = bool(used_ids) and scan.interrupted_views.issuperset(used_ids)
     if outcome is ScanOutcome.UNKNOWN and (ambiguity or not any(row.refs for row in rows)):
         rows = [_drop_inferences(row) for row in rows]
+    elif outcome is ScanOutcome.UNKNOWN and is_partial:
+        rows = [_drop_inferred_fall(row) for row in rows]
     if unaided is None:
         unaided = sum(bool(row.refs) for row in rows)
-    used_ids = tuple(view.id for view in used_views)
-    are_all_interrupted = bool(used_ids) and scan.interrupted_views.issuperset(used_ids)
     visits = (visit for track in tracking.tracks for visit in track.visits.items())
     photographed_days = [seen_on for seen_on, visit in visits if seen_on < day and visit.refs]
     center_mm = _find_center_mm(reconstruction, positions)
@@ -116,7 +118,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         source=scan.source,
         ambiguity=ambiguity,
         outcome=outcome,
-        is_interrupted=outcome is ScanOutcome.UNKNOWN and are_all_interrupted,
+        is_interrupted=outcome is ScanOutcome.UNKNOWN and is_partial,
+        is_partial=is_partial,
         unaided=unaided if scan.source.is_camera else None,
         unlisted=tuple(landmark.refs for landmark in unlisted),
         best_view=_choose_best_view(used_views, rows, unlisted),
@@ -201,6 +204,10 @@ def _drop_inferences(row: ListedFruitlet) -> ListedFruitlet:
     if row.refs and row.before is not None:
         has_both_sizes = bool(row.diameter_mm and row.last_mm)
         return replace(row, rate_mm_per_day=None, is_uncertain=has_both_sizes, confidence=0.0)
+    return _drop_inferred_fall(row)
+
+
+def _drop_inferred_fall(row: ListedFruitlet) -> ListedFruitlet:
     if row.presence is Presence.FALLEN and row.is_listed and row.answer is None:
         return replace(row, presence=Presence.NOT_SEEN)
     return row

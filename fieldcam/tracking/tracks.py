@@ -140,8 +140,6 @@ class View:
     result: AnalysisResult
     struck_out: frozenset[int] = frozenset()
     """The detections that the operator removed from the list."""
-    is_kept: bool = False
-    """Whether the operator kept it, so that it is used whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
     correction: str | None = None

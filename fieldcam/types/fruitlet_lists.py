@@ -216,6 +216,8 @@ class FruitletList:
     outcome: ScanOutcome = ScanOutcome.UNKNOWN
     is_interrupted: bool = False
     """Whether the outcome is unknown, and all of its views are from incomplete passes."""
+    is_partial: bool = False
+    """Whether all of its views are from incomplete passes, which cannot show that a fruit fell."""
     unaided: int | None = None
     """The fruitlets that the camera listed before any correction. None for a caliper sheet."""
     unlisted: tuple[tuple[DetectionRef, ...], ...] = ()

@@ -22,7 +22,7 @@ from fieldcam.season.commands.checks import open_list
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.storage.formats.images import write_png
-from fieldcam.storage.journal.events import Kept, ListStored
+from fieldcam.storage.journal.events import ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
@@ -118,7 +118,6 @@ def test_cluster_is_not_divided_at_new_year(data: Path) -> None:
         visit = store.ensure_visit(season.block.id, date(2027, 1, 1))
         key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
         store.save_result(key, encoded(load_reviewed_capture(season, capture).result), 1.0)
-        store.append(Kept(key))
     clusters = adapt.load_clusters(data)
     assert len(clusters) == CLUSTERS
     assert sum(map(len, clusters.values())) == CLUSTERS + 1
@@ -169,7 +168,6 @@ def test_view_that_missed_a_listed_fruitlet_is_not_learned(data: Path) -> None:
         visit = store.ensure_visit(season.block.id, capture.day + timedelta(days=1))
         key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
         store.save_result(key, encoded(replace(result, fruitlets=others)), 1.0)
-        store.append(Kept(key))
     assert count_photos() == before
 
 

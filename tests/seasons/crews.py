@@ -30,7 +30,6 @@ from fieldcam.season.commands import (
     counts,
     fruitlets,
     navigation,
-    scan_progress,
     undo,
 )
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
@@ -573,7 +572,7 @@ class WalkingCrew(Crew):
             elif orchard.happens(Behavior.SKIP, 0.1):
                 self._skip(tag_id)
             elif has_fruit and not has_failed and orchard.happens(Behavior.BROKEN_LOOP):
-                self._keep_short_pass(tag_id)
+                self._confirm_short_pass(tag_id)
             elif has_fruit and orchard.happens(Behavior.CALIPERS):
                 self._use_calipers(tag_id)
             else:
@@ -638,12 +637,12 @@ class WalkingCrew(Crew):
         elif orchard.happens(Behavior.BLURRED_PHOTO, 0.8):
             self._take_blurred_photo(tag_id)
 
-    def _keep_short_pass(self, tag_id: int) -> None:
+    def _confirm_short_pass(self, tag_id: int) -> None:
         self.tell(tag_id, "stops after 20 degrees")
         self._aim(self.look(tag_id))
         self.walk.play(self.walk.hand.swing(20, 0.5), self.walk.hand.stay())
         self.walk.deliver_results()
-        self._give_at(tag_id, scan_progress.finish_scan)
+        self._confirm(self.open_check(tag_id, is_at_tree=True), tag_id)
         self.expect_good_loop(tag_id)
         self.answer_or_postpone(tag_id)
 

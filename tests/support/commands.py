@@ -11,7 +11,6 @@ from fieldcam.season.commands import (
     counts,
     fruitlets,
     navigation,
-    scan_progress,
 )
 from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.visit import OpenVisit
@@ -101,14 +100,14 @@ def correct_tag(case: Case) -> Checked:
 
 def include(case: Case) -> Checked:
     if not case.old_list.unlisted:
-        return finish(case)
+        return confirm(case)
     refs = case.old_list.unlisted[case.row.number % len(case.old_list.unlisted)]
     return on_list(checks.include, refs[0]), lambda _: refs[0] in case.listed.numbers
 
 
 def point(case: Case) -> Checked:
     if not case.old_scan.captures:
-        return finish(case)
+        return confirm(case)
     found = made_fruitlet(0, (700.0 + 40 * case.row.number, 400.0), 7.0, flags=(Flag.MANUAL,))
     found = replace(found, cluster=None)
     photo = case.old_scan.captures[-1].id
@@ -122,19 +121,13 @@ def point(case: Case) -> Checked:
     return do(checks.add_outline, Outline(photo, found, None)), check
 
 
-def finish(case: Case) -> Checked:
-    def check(message: str) -> bool:
-        return case.state.is_known == ("is finished" in message or "is bare" in message)
-
-    return do(scan_progress.finish_scan), check
-
-
 def confirm(case: Case) -> Checked:
     def check(message: str) -> bool:
         listed = case.listed
-        has_fallen = all(row.presence is Presence.FALLEN for row in listed.missing)
+        absence = Presence.NOT_SEEN if listed.is_partial else Presence.FALLEN
+        are_all_absent = all(row.presence is absence for row in listed.missing)
         is_same = listed.present == case.old_list.present and listed.is_confirmed
-        return is_same and (has_fallen or listed.is_link_in_doubt)
+        return is_same and (are_all_absent or listed.is_link_in_doubt)
 
     return CONFIRM, check
 
@@ -241,7 +234,7 @@ def fill_sheet(case: Case) -> Checked:
 COMMANDS = {
     each.__name__: each
     for each in (
-        *(skip, retake, start_again, correct_tag, include, point, finish, confirm, confirm_away),
+        *(skip, retake, start_again, correct_tag, include, point, confirm, confirm_away),
         *(call_bare, reopen, mark_hidden, mark_king, remove, match, add_by_hand, enter_size),
         *(enter_count, enter_caliper, finish_calipers, fill_sheet),
     )

@@ -85,6 +85,15 @@ CONFIRM = on_list(confirm_list, True)
 """The current list is confirmed at the tree."""
 
 
+def walk_on(visit: OpenVisit) -> str:
+    """Go to the next cluster that is due, as a press of the shutter does after a complete scan."""
+    visit.advance(visit.require_tag())
+    return "Walked on."
+
+
+WALK_ON = do(walk_on)
+
+
 def skip_due_cluster(visit: OpenVisit) -> str:
     """Skip the cluster that the screens offer to skip when the command runs."""
     if (tag_id := visit.build_state().due_tag) is None:

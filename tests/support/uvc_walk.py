@@ -8,7 +8,6 @@ from queue import SimpleQueue
 
 from fieldcam.camera.discovery import CameraFinder
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal.events import BlockCreated, TagAssigned
 from fieldcam.storage.store.store import open_store
@@ -24,7 +23,7 @@ PATIENCE_S = 300.0
 
 
 def scan_cluster(data: Path, name: str, days_ago: int) -> None:
-    """Take one photo of a cluster as the app does, wait for its verdict, and finish the scan."""
+    """Take one photo of a cluster as the app does, and wait for its verdict."""
     events: SimpleQueue[Message] = SimpleQueue()
     with open_store(data, DataKind.FIELD) as store:
         store.operator = "Ana"
@@ -43,7 +42,6 @@ def scan_cluster(data: Path, name: str, days_ago: int) -> None:
                     raise event.error
                 if isinstance(event, Saved):
                     STOP_PREVIEW.send(live)
-            do(finish_scan).send(live)
 
 
 if __name__ == "__main__":

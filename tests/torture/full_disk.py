@@ -13,11 +13,10 @@ from pathlib import Path
 from queue import Queue
 from random import Random
 
-from support.requests import SHOOT, SKIP, Request, do
+from support.requests import CONFIRM, SHOOT, SKIP, Request, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import (
     ApprovalRequested,
@@ -84,7 +83,7 @@ def _round(data: Path, ballast: Ballast, chance: Random, found: FullDiskReport) 
         walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, listener.put)
         for step in range(STEPS):
             analysis.outcomes = [make_walk_result(10 + step)]
-            commands: list[Request] = [SHOOT, SHOOT, do(finish_scan), SKIP]
+            commands: list[Request] = [SHOOT, SHOOT, CONFIRM, SKIP]
             chance.choice(commands).send(walk)
             message = _outcome(listener)
             name = type(message).__name__

@@ -76,13 +76,12 @@ def test_repeated_pair_counts_once() -> None:
         (ReasonCode.WRONG_TAG, 1.2, False),
     ],
 )
-def test_flawed_view_counts_if_its_sizes_are_sound_or_it_was_kept(
+def test_flawed_view_counts_if_its_sizes_are_sound(
     code: ReasonCode, fraction: float, is_used: bool
 ) -> None:
     range_mm = fraction * FRONT.result.calibration.working_range.near_mm
     view = with_flaw(made_view("a", ring(), Pose(center_mm=(0, 0, range_mm))), code)
     assert list_used(view) == ["a"] * is_used
-    assert list_used(replace(view, is_kept=True)) == ["a"]
 
 
 def combine(*sizes: tuple[float | None, float | None]) -> Sighting:

@@ -169,7 +169,7 @@ class CaptureMachine:
         self._passes_by_tag = Counter[int | None]()
         self._extra_views_by_tag = Counter[int | None]()
         self._closed: set[int | None] = set()
-        """The tags whose scan the operator has finished with a key."""
+        """The tags whose list the operator has confirmed, or called bare."""
 
         # Clusters that are treated specially for a while. Each is None if there is no such cluster.
         self._dismissed: int | None = None
@@ -227,9 +227,11 @@ class CaptureMachine:
     def is_pressed_for_next(self) -> bool:
         """Whether a press of the shutter now would mean the next cluster on the route.
 
-        It does if the current scan has just become complete, and no preview shows the aim.
+        It does if the current scan has just become complete, and either no preview shows the aim
+        or the operator has confirmed its list.
         """
-        return self._has_just_finished and not self._has_tag_poses
+        is_confirmed = self._tag_id in self._closed
+        return self._has_just_finished and (is_confirmed or not self._has_tag_poses)
 
     @property
     def _is_waiting_for_list(self) -> bool:
@@ -652,7 +654,7 @@ class CaptureMachine:
         """Return whether the current scan should get one extra view after its pass.
 
         It must have usable views, and ask for another. It gets none if it is off the route,
-        calipered, skipped, finished with a key or still being analyzed, or has had its extra view.
+        calipered, skipped, confirmed or still being analyzed, or has had its extra view.
         """
         stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
         if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:

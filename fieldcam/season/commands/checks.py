@@ -240,7 +240,7 @@ def confirm_list(visit: OpenVisit, shown: ShownList, is_at_tree: bool) -> Comman
         raise CommandRefusedError("This list does not fit the last visit. Compare the two first.")
     if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
         return _store_confirmation(visit, shown, editable.confirm_none(is_bare=False))
-    if is_at_tree and not listed.present:
+    if is_at_tree and not (listed.present or listed.is_partial):
         return call_bare(visit, shown)
     check_unlocked(listed)
     return _store_confirmation(visit, shown, editable.confirm(is_at_tree))
@@ -249,6 +249,8 @@ def confirm_list(visit: OpenVisit, shown: ShownList, is_at_tree: bool) -> Comman
 def call_bare(visit: OpenVisit, shown: ShownList) -> CommandOutcome:
     """Record that a cluster has no fruit, so that any in its views is a neighbor's."""
     editable = _open_unchanged(visit, shown)
+    if editable.listed.is_partial:
+        raise CommandRefusedError("The loop covered too little to show that. Circle it again.")
     if editable.listed.outcome is not ScanOutcome.UNKNOWN:
         check_unlocked(editable.listed)
     if editable.scan.has_counted_fruit:
@@ -315,8 +317,8 @@ def _open_current(visit: OpenVisit, shown: ShownList) -> "EditableList":
     if (shown.tag_id, shown.day) == (now.tag_id, now.day):
         visit.check_not_exposing()
     listed = now.season.load_list(shown.tag_id, shown.day)
-    if not listed.used or listed.is_interrupted:
-        raise CommandRefusedError("This cluster has no complete scan. Scan it first.")
+    if not listed.used:
+        raise CommandRefusedError("This cluster has no usable photo. Scan it first.")
     if now.season.get_scan(shown.tag_id, shown.day).is_analyzing:
         raise CommandRefusedError("A photo of this cluster is being analyzed. Wait for its list.")
     return open_list(visit, shown.tag_id, shown.day)
@@ -351,5 +353,10 @@ def _store_confirmation(
         message += " The scan is still left out of the forecast."
     elif fallen := [row for row in listed.missing if row.is_fall_stated]:
         message += f" {format_numbers(fallen).capitalize()} fell."
-    message += store_list(visit, shown.tag_id, edited, summary)
+    views = visit.now.season.get_scan(shown.tag_id, shown.day).views
+    warned = [view for view in views if view.has_unseen_warning and view.id in listed.used]
+    if warned:
+        message += " Its photos are used despite their warning."
+    kept = (events.Kept(view.id) for view in warned)
+    message += store_list(visit, shown.tag_id, edited, summary, *kept)
     return CommandOutcome(message, finished=shown.tag_id if shown.day == visit.now.day else None)

@@ -12,7 +12,6 @@ class Alternative(Enum):
     """An alternative to a refused command. Screens supply the wording and the keys."""
 
     SET_TAG_OR_RETAKE = auto()
-    RETAKE_OR_SET_TAG = auto()
     ASSIGN_TREES = auto()
     """Plan a route that assigns each tag to a tree."""
 

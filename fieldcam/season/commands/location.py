@@ -69,7 +69,7 @@ class VisitState:
     def location(self) -> Location:
         """The operator's tag and tree, derived from the last move or capture with a known tag.
 
-        Before any step, and after a kept or imported capture, it is the next tag that is due.
+        Before any step, and after an imported capture, it is the next tag that is due.
         """
         steps = [
             step
@@ -81,7 +81,7 @@ class VisitState:
             return Location(tag_id, self._get_tree(tag_id) or None)
         last = steps[-1]
         tag_id = last.tag_id
-        if isinstance(last, Capture) and (last.is_kept or last.taken.source is not None):
+        if isinstance(last, Capture) and last.taken.source is not None:
             tag_id = self.route.next_tag(last.tag_id)
         # Without a tree for that tag, the operator is still at the last step's tree.
         tree = last.tree if isinstance(last, events.Moved) else last.taken.tree

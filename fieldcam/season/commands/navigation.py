@@ -46,7 +46,7 @@ def skip_cluster(visit: OpenVisit, tag_id: int, reason: str = "") -> str:
         raise CommandRefusedError(f"Tag {tag_id} is not due. {RETAKE_TO_SKIP}")
     visit.store.append(events.Skipped(visit.id, tag_id), why=reason)
     # The move is always recorded, so that a photo that is still being taken does not undo it.
-    visit.store.append(events.Moved(visit.id, visit.now.route.next_tag(tag_id)))
+    visit.advance(tag_id)
     message = f"{cluster_name(tag_id).capitalize()} skipped"
     return f"{message}: {reason}." if reason else f"{message}."
 
@@ -154,20 +154,39 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
         aimed: The tag that the camera points at, or None if that is unknown. A tag that is not on a
             planned route is ignored.
         is_for_next: Whether to move on to the next cluster if `aimed` is None, because the current
-            scan has just become complete and there is no live preview.
+            scan has just become complete.
 
     Raises:
         ForeignTagError: If the camera points at another block's tag.
     """
     if aimed is not None:
         visit.check_not_foreign(aimed)
-    route = visit.now.route
-    current = visit.now.tag_id
-    has_next = route.next_tag(current) is not None or visit.now.is_learning
-    if aimed is not None and (route.find_stop(aimed) is not None or not route.planned):
-        follow_aim(visit, aimed)
-    elif aimed is None and is_for_next and has_next and current is not None:
-        visit.advance(current)
+        route = visit.now.route
+        if route.find_stop(aimed) is not None or not route.planned:
+            follow_aim(visit, aimed)
+        return
+    now = visit.now
+    if now.tag_id is None:
+        return
+    if now.route.next_tag(now.tag_id) is not None:
+        should_advance = is_for_next
+    else:
+        # No key leads to a tag that is not on the route yet, as after a restart. The photo's tag
+        # is read, so one more of the current cluster would still join that.
+        should_advance = now.is_learning and (is_for_next or _is_done(now, now.tag_id))
+    if should_advance:
+        visit.advance(now.tag_id)
+
+
+def _is_done(now: VisitState, tag_id: int) -> bool:
+    """Return whether a scan needs no more photos, and awaits no result and no retake."""
+    scan = now.season.get_scan(tag_id, now.day)
+    if scan.is_analyzing or (scan.captures and scan.captures[-1].is_discarded):
+        return False
+    listed = now.load_list(tag_id)
+    # A scan without any views, as with calipers, has no series of photos to continue.
+    needs_no_photo = listed.next_step is NextStep.DONE or not listed.used
+    return now.route.get_state(tag_id).is_known and needs_no_photo
 
 
 def check_photo_is_due(now: VisitState) -> None:
@@ -182,13 +201,7 @@ def check_photo_is_due(now: VisitState) -> None:
                 f"{now.format_nothing_due()} Photograph a cluster that is not on the route?"
             )
         return
-    scan = now.season.get_scan(now.tag_id, now.day)
-    if scan.is_analyzing or (scan.captures and scan.captures[-1].is_discarded):
-        return
-    listed = now.load_list(now.tag_id)
-    # A scan without any views, as with calipers, has no series of photos to continue.
-    needs_no_photo = listed.next_step is NextStep.DONE or not listed.used
-    if now.route.get_state(now.tag_id).is_known and needs_no_photo:
+    if _is_done(now, now.tag_id):
         raise ApprovalRequiredError(
             f"{cluster_name(now.tag_id).capitalize()} is already done. Add another photo?"
         )

@@ -124,8 +124,6 @@ class WalkSummary:
     """The number of captures retaken."""
     skipped: int
     """The number of clusters skipped."""
-    overridden_tags: tuple[int, ...]
-    """The tags of the scans in which a photo was kept that is unusable or has no verdict."""
     visited_before: bool
     """Whether there is an earlier visit to compare with."""
 

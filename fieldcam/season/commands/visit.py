@@ -153,25 +153,22 @@ class OpenVisit(VisitReader):
             self.store.append(events.Moved(self.id, tag_id))
 
     def advance(self, tag_id: int) -> None:
-        """Move to the next cluster that needs a capture, if `tag_id` is still the current one."""
-        if self.now.tag_id == tag_id:
-            self.move_to(self.now.route.next_tag(tag_id))
+        """Record a move to the next cluster that is due after a tag.
+
+        If none is, the operator stays at their tree, which a new tag then joins.
+        """
+        following = self.now.route.next_tag(tag_id)
+        tree = self.now.location.tree if following is None else None
+        self.store.append(events.Moved(self.id, following, tree))
 
 
 def _summarize(now: VisitState) -> WalkSummary:
     """Compute the totals of the visit, which the screen shows once no cluster is left."""
-    overridden = []
-    for capture in now.visit.captures:
-        is_unusable = capture.result is None or capture.is_flawed
-        is_kept = capture.is_kept and not capture.is_discarded
-        if is_kept and is_unusable and capture.tag_id is not None:
-            overridden.append(capture.tag_id)
     other_visits = [visit for visit in now.season.visits.values() if visit.day != now.day]
     return WalkSummary(
         taken=now.route.taken,
         retaken=len(now.visit.retaken),
         skipped=now.route.skipped,
-        overridden_tags=tuple(dict.fromkeys(overridden)),
         visited_before=any(visit.scanned for visit in other_visits),
     )
 

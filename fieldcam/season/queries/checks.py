@@ -32,7 +32,7 @@ def load_list_photos(
     """
     loaded = (DisplayedCapture.load(season, season.captures[key]) for key in listed.used)
     photos = tuple(photo.with_list(listed) for photo in loaded if photo.result is not None)
-    if not photos or listed.is_interrupted:
+    if not photos:
         return None
     earlier = load_last_photo(season, tag_id, day)
     comparison = load_comparison(season, tag_id, day, listed)

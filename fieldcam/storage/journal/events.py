@@ -796,7 +796,7 @@ class Recalibrated(CaptureEvent, frozen=True):
 
 
 class Kept(CaptureEvent, frozen=True):
-    """A person accepted the capture as it was, even if its pass was interrupted or it is flawed."""
+    """A person accepted the warning of an imported capture."""
 
     undo = UndoScope.WALK, "the decision"
 

@@ -9,7 +9,6 @@
 5. An event whose visit or capture has not arrived waits, and is counted.
 6. A withdrawn capture is inactive, and so is a statement or a visit that depends only on withdrawn
    captures.
-7. A person who keeps a capture overrides only the verdict that it had at that time.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -39,10 +38,8 @@ from fieldcam.storage.journal.season import (
     StatedTagSize,
     Visit,
 )
-from fieldcam.types import EntryId, Setting, SprayRecord, Status
+from fieldcam.types import EntryId, Setting, SprayRecord
 
-RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
-"""The kinds of event that can change a capture's current result."""
 CACHED_CAPTURES = 4096
 """About three blocks' worth."""
 
@@ -237,14 +234,13 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     recalibrated = facts.last(events.Recalibrated)
     result = _choose_result(facts, recalibrated)
     exclusions = {event.cause for event in facts.all(events.PassExcluded)}
-    keeps = facts.select(events.Kept)
 
     tag_read = result.tag_read if result else None
     last_analyzed = facts.last(events.Analyzed)
     if recalibrated and result is None and last_analyzed:
         # Until the capture is analyzed again, its old result keeps it with its cluster.
         tag_read = last_analyzed.tag_read
-    tag_id, moved_by = _choose_tag(facts, taken.event.tag_expected, tag_read, bool(keeps))
+    tag_id, moved_by = _choose_tag(facts, taken.event.tag_expected, tag_read)
     return Capture(
         taken.entry,
         taken.event,
@@ -256,27 +252,7 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
         is_withdrawn=events.Exclusion.WITHDRAWN in exclusions,
         is_discarded=events.Exclusion.RETAKEN in exclusions,
         moved_by=moved_by,
-        overrides_verdict=any(_overrides_verdict(keep.entry, statements, result) for keep in keeps),
     )
-
-
-def _overrides_verdict(keep: Entry, statements: Statements, result: events.Analyzed | None) -> bool:
-    """Return whether a person kept a capture although it was unusable or had no verdict.
-
-    Args:
-        keep: The entry that kept it.
-        statements: All statements about the capture.
-        result: Its current result.
-    """
-    earlier = (statement for statement in statements if keep.has_seen(statement.entry))
-    known = Facts(
-        tuple(statement for statement in earlier if isinstance(statement.event, RESULT_EVENTS))
-    )
-    judged = _choose_result(known, known.last(events.Recalibrated))
-    if judged is None or judged.is_flawed:
-        return True
-    # A far tag can make a view unusable without any flaw.
-    return judged == result and judged.status is Status.RETAKE
 
 
 def _choose_result(
@@ -304,18 +280,17 @@ def _choose_result(
 
 
 def _choose_tag(
-    facts: Facts, tag_expected: int | None, tag_read: int | None, is_kept: bool
+    facts: Facts, tag_expected: int | None, tag_read: int | None
 ) -> tuple[int | None, Entry | None]:
     """Decide which tag a capture belongs to.
 
-    The operator's correction wins. Otherwise, the tag that was read is used if no tag was expected
-    or a person kept the capture. In all other cases, the expected tag is used.
+    The operator's correction wins. Otherwise, the tag that was read is used if no tag was expected.
+    In all other cases, the expected tag is used.
 
     Args:
         facts: The statements about the capture.
         tag_expected: The tag that the capture was taken for, if any.
         tag_read: The tag that the analysis found in it, if any.
-        is_kept: Whether a person kept it.
 
     Returns:
         The tag, and the entry of the correction if that differs from the expected tag.
@@ -324,8 +299,8 @@ def _choose_tag(
         latest = corrections[-1]
         moved_by = latest.entry if latest.event.tag_id != tag_expected else None
         return latest.event.tag_id, moved_by
-    # Unless it is kept, a photo of the wrong tag must not end the search for the right one.
-    if tag_read is not None and (tag_expected is None or is_kept):
+    # A photo of the wrong tag must not end the search for the right one.
+    if tag_read is not None and tag_expected is None:
         return tag_read, None
     return tag_expected, None
 
@@ -707,10 +682,10 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
 def _adds_tag(capture: Capture) -> bool:
     """Return whether a capture is evidence enough that its tag belongs to the block.
 
-    It is if a person kept the photo or named its tag. Otherwise, the tag must have been read in
-    the photo, and the photo must not be discarded, nor be a flawed one of an expected tag.
+    It is if a person named its tag. Otherwise, the tag must have been read in the photo, and the
+    photo must not be discarded, nor be a flawed one of an expected tag.
     """
-    if capture.is_kept or capture.facts.last(events.TagCorrected):
+    if capture.facts.last(events.TagCorrected):
         return True
     is_imported_pair = capture.taken.source is not None and capture.taken.frame is None
     if is_imported_pair:

@@ -180,12 +180,10 @@ class Capture:
     """Whether a person retook or undid it."""
     moved_by: Entry | None = None
     """The entry that assigned it to another tag than the expected one, if any did."""
-    overrides_verdict: bool = False
-    """Whether a person kept it although it was unusable, so that its verdict is ignored."""
 
     @property
     def is_kept(self) -> bool:
-        """Whether a person accepted it as it was."""
+        """Whether a person accepted the warning with which it was imported."""
         return self.facts.last(events.Kept) is not None
 
     @property
@@ -278,8 +276,8 @@ class Capture:
 
     @property
     def may_be_used(self) -> bool:
-        """Whether it has a result that is not flawed, or that a person kept all the same."""
-        return self.result is not None and (self.overrides_verdict or not self.is_flawed)
+        """Whether it has a result that is not flawed."""
+        return self.result is not None and not self.is_flawed
 
     @property
     def wrong_tag(self) -> int | None:
@@ -314,8 +312,8 @@ def _group(captures: Iterable[Capture], key: Callable[[Capture], Hashable]) -> l
 def _select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
     """Return some captures without those of interrupted passes.
 
-    This includes all single photos and imported pairs, and each pass that is complete, has a good
-    deliberate photo, or was kept by a person.
+    This includes all single photos and imported pairs, and each pass that is complete or has a good
+    deliberate photo.
     """
     passes = set()
     for capture in captures:
@@ -323,7 +321,7 @@ def _select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
         is_complete = end is not None and end.is_complete
         is_spoiled_addition = capture.is_flawed and capture.taken.pass_id is not None
         is_deliberate = not (capture.taken.is_followed or is_spoiled_addition)
-        if is_complete or is_deliberate or capture.is_kept:
+        if is_complete or is_deliberate:
             passes.add(capture.pass_key)
     return [capture for capture in captures if capture.pass_key in passes]
 
@@ -378,7 +376,8 @@ class Scan:
     def has_measurements(self) -> bool:
         """Whether it has a good photo or a person's whole account. Its outcome may be unknown."""
         has_photo = any(view.may_be_used for view in self.conclusive) and self.is_ready
-        return has_photo or self.is_calipered or self.called_bare is not None
+        is_confirmed = self.checked.confirmation is not None  # Its pass may be interrupted.
+        return has_photo or is_confirmed or self.is_calipered or self.called_bare is not None
 
     @cached_property
     def is_skipped(self) -> bool:
@@ -409,23 +408,20 @@ class Scan:
         return frozenset(
             capture.id
             for capture in self.captures
-            if capture.is_discarded or (capture.id in replaced and not capture.is_kept)
+            if capture.is_discarded or capture.id in replaced
         )
 
     @cached_property
     def active(self) -> list[Capture]:
         """The captures that were not retaken, and not set aside by a skip or a count of 0.
 
-        A skip sets aside the captures before it, unless a person kept them afterward. A count of 0
-        does so too. Correcting it brings them back, unless the cluster was scanned again meanwhile.
+        A skip sets aside the captures before it. A count of 0 does so too. Correcting it brings
+        them back, unless the cluster was scanned again meanwhile.
         """
         skips = [statement.entry for statement in self.facts.select(events.Skipped)]
         active = []
         for capture in self.captures:
-            keeps = [statement.entry for statement in capture.facts.select(events.Kept)]
-            is_skipped = any(
-                capture.precedes(skip) and all(map(skip.has_seen, keeps)) for skip in skips
-            )
+            is_skipped = any(capture.precedes(skip) for skip in skips)
             if not (is_skipped or capture.id in self.retaken or capture.id in self.left_out):
                 active.append(capture)
         for zero_count in self.zero_counts:
@@ -616,7 +612,7 @@ class Visit:
             if capture.tag_id is None:
                 is_retaken = capture.is_discarded or capture.id in replaced
             else:
-                is_retaken = capture.is_flawed and not capture.overrides_verdict
+                is_retaken = capture.is_flawed
             if is_retaken:
                 retaken.add(capture.id)
         for scan in self.scans:

@@ -41,7 +41,6 @@ from fieldcam.types import (
     SavedCapture,
     ScanState,
     Sighting,
-    Status,
     Stop,
     WalkRoute,
 )
@@ -132,9 +131,8 @@ class StoredSeason(Season):
             of_pass = (view.result for view in self.list_analyzed_with(capture))
             files = tuple(path(result.file.name) for result in of_pass if result)
             result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
-        is_kept = capture.overrides_verdict and capture.result.status is Status.RETAKE
         remeasured = tuple(capture.facts.all(events.Remeasured))
-        view = _load_view(capture.id, result, remeasured, capture.correction, is_kept, tag_size_mm)
+        view = _load_view(capture.id, result, remeasured, capture.correction, tag_size_mm)
         if is_unaided or capture.tag_id is None:
             return view
         return _apply_list(view, self.get_scan(capture.tag_id, capture.day).checked)
@@ -343,14 +341,13 @@ def _load_view(
     result: Path | FittedView,
     remeasured: Sequence[events.Remeasured],
     recalibrated: events.Recalibrated | None,
-    is_kept: bool,
     tag_size_mm: float,
 ) -> View:
     """Load a view. The cache returns the same object again, whose fusion is then cached too."""
     if isinstance(result, Path):
-        view = View(capture, read_result(result).correct_tag_size(tag_size_mm), is_kept=is_kept)
+        view = View(capture, read_result(result).correct_tag_size(tag_size_mm))
     else:
-        view = replace(View.from_part(capture, result), is_kept=is_kept)
+        view = View.from_part(capture, result)
     if recalibrated is not None:
         view = replace(view, warp=recalibrated.warp, correction=recalibrated.calibration.name)
     current = (event for event in remeasured if event.correction == view.correction)

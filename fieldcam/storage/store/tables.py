@@ -267,13 +267,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
             if not store.transact(write_cluster, tag_id, rows):
                 return
             is_complete &= is_readable
-    # Enter keeps every view, which would otherwise be most of the corrections.
-    overridden = {capture.id for capture in season.captures.values() if capture.overrides_verdict}
-    corrections = [
-        row
-        for row in build_correction_rows(season)
-        if row["kind"] != events.Kept.__name__ or row["capture"] in overridden
-    ]
+    corrections = list(build_correction_rows(season))
     visits = [_build_visit_row(season, visit) for visit in season.visits.values()]
 
     def finish() -> None:

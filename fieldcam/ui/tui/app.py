@@ -536,9 +536,7 @@ class FieldcamApp(BaseApp[None]):
         self.state = None
         if self.has_camera or self._start_options is None:
             self.walk = self._start(self._post_walk_message)
-            self.base_page = WalkScreen(
-                self.walk, self.play, self._post_walk_message, self._refresh_viewfinder
-            )
+            self.base_page = WalkScreen(self.walk, self.play, self._refresh_viewfinder)
         else:
             self.walk = self._start_options.start_calipers(self._post_walk_message)
             self.base_page = CaliperScreen(self.walk, has_camera=False)

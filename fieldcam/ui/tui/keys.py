@@ -144,7 +144,6 @@ _ALIASES = {
 }
 """Key aliases. For example, terminals send Enter for Ctrl+M."""
 _RENAMED_COMMANDS = {
-    "accept": "finish",
     "block": "route",
     "two_days": "cluster",
     "strike": "remove",
@@ -211,7 +210,7 @@ def _parse_line(line: str, number: int) -> dict[str, object]:
     except tomllib.TOMLDecodeError:
         found = {line: {}}
     if any(isinstance(value, dict) for value in found.values()):
-        raise InputError(f'Line {number} must look like finish = "f5".')
+        raise InputError(f'Line {number} must look like retake = "f5".')
     return found
 
 

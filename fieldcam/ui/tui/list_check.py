@@ -415,11 +415,12 @@ class ListCheck:
         listed = self._listed
         close_ups = Action(Control.CLOSE_UPS, "Close-ups", partial(self._open, _Question.CLOSE_UPS))
         rare = [close_ups] if any(row.is_listed for row in listed.fruitlets) else []
-        bare = Action(Control.BARE, "It is bare", partial(self._open, _Question.BARE))
+        ask_if_bare = Action(Control.BARE, "It is bare", partial(self._open, _Question.BARE))
+        bare = () if listed.is_partial else (ask_if_bare,)
         reopen = Action(Control.REOPEN, "Reopen", partial(self._send, checks.reopen, self._shown))
         if listed.is_confirmed:
             is_open = not listed.present and listed.outcome is ScanOutcome.UNKNOWN
-            return replace(view, others=(bare,) if is_open else (), rare=(*rare, reopen))
+            return replace(view, others=bare if is_open else (), rare=(*rare, reopen))
 
         label = text.format_confirmation(listed, self._is_at_tree)
         confirm = partial(self._send, checks.confirm_list, self._shown, self._is_at_tree)
@@ -427,11 +428,11 @@ class ListCheck:
             Action(Control.HIDDEN, "One is hidden", partial(self._open, _Question.WHICH_HIDDEN))
         ]
         if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
-            others = [bare, reopen]
+            others = [*bare, reopen]
         elif listed.present and listed.ambiguity is None:
-            rare.append(bare)
+            rare += bare
         elif listed.present or not self._is_at_tree:
-            others.append(bare)
+            others += bare
         others += self._offer_restore()
         point = partial(self._open, _Pointing(self._window[0], None))
         rare.append(Action(Control.MEASURE, "Point at a fruit", point))

@@ -11,7 +11,7 @@ from fieldcam.ui.tui.screens.base import FullScreen
 class NavigationGuard:
     """A guard that asks before the key that opened a screen runs one of its `DATA_ACTIONS`.
 
-    Screens reuse keys: Enter goes from the route to the Walk screen and finishes a scan there.
+    Screens reuse keys: Enter goes from the route to the Calipers screen and saves a size there.
     Custom keys add more such pairs. A key that bounces, or is pressed again to go back, must not
     change data unnoticed.
     """

@@ -77,13 +77,15 @@ class WalkView:
     def can_check(self) -> bool:
         """Whether the current scan has a list to check, and awaits no view or result."""
         state = self.state
-        if state.tag_id is None or not state.fruitlets.used or state.fruitlets.is_interrupted:
+        if state.tag_id is None or not state.fruitlets.used:
             return False
         return not self.awaits_views
 
     @property
     def is_check_due(self) -> bool:
         """Whether the check takes the place of the live picture by itself."""
+        if self.state.fruitlets.is_interrupted:
+            return False  # Another loop is better than a check.
         is_result = self.band.is_result and not self.is_aiming
         return self.can_check and (is_result or self.is_paused)
 

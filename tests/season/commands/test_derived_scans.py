@@ -12,26 +12,29 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from seasons.checks import Row, read_lists
+from support.checking import open_check
 from support.exchange import send_all
 from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import Request, apply, do, on, one_more
+from support.requests import Request, apply, do, on, on_list, one_more
 from support.scans import TAG_ID, add_views
 from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.checks import call_bare, remove
 from fieldcam.season.commands.counts import enter_count
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to, skip_cluster
-from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.fold import fold
 from fieldcam.storage.store.captures import get_exposure, save_images
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict
+from fieldcam.types import EntryId, Presence, Reason, ReasonCode, ScanState, Status, Verdict
+from fieldcam.ui.tui.list_check import Control
 from fieldcam.workflows.evaluation.comparison import compare_block
 from fieldcam.workflows.evaluation.documents import comparison_document
 
@@ -238,7 +241,8 @@ def test_imported_pass_with_a_warning_joins_a_measured_scan_only_once_it_is_kept
         before = read(walk)
         store_attempt(walk, Attempt("all", has_warning=True))
         assert read(walk) == before
-        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)))
+        views = walk.season.get_scan(TAG_ID, visit.now.day).views
+        walk.store.append(*(events.Kept(view.id) for view in views if view.has_unseen_warning))
         assert visit.now.load_list(TAG_ID).present == 6
 
 
@@ -267,15 +271,13 @@ def test_corrected_count_of_zero_restores_the_loop_despite_a_useless_photo(added
         assert read_counted(visit).keys() == before.keys() != set()
 
 
-def test_unusable_photo_lifts_a_skip_only_once_it_is_kept() -> None:
+def test_unusable_photo_does_not_lift_a_skip() -> None:
     with revisit([]) as walk:
         visit = OpenVisit(walk.store, walk.visit(DAY))
         apply(visit, do(go_to, TAG_ID))
         apply(visit, do(skip_cluster, TAG_ID))
         store_attempt(walk, Attempt("all", "photo", is_blurred=True))
         assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.SKIPPED
-        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), is_approved=True)
-        assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.MEASURED
 
 
 def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path: Path) -> None:
@@ -299,8 +301,6 @@ def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path:
         Attempt("all"),
         Attempt("all", "photo"),
         Attempt("nothing"),
-        Attempt("all", "glance"),
-        Attempt("all", "photo", is_blurred=True),
     ],
 )
 def test_trial_does_not_depend_on_whether_the_calipers_came_first(
@@ -316,9 +316,6 @@ def test_trial_does_not_depend_on_whether_the_calipers_came_first(
 
     def use_camera(walk: StoredWalk) -> None:
         store_attempt(walk, attempt)
-        if attempt.gesture == "glance" or attempt.is_blurred:
-            visit = OpenVisit(walk.store, walk.visit(DAY))
-            apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), is_approved=True)
         walk_on(walk)
 
     figures = []
@@ -331,3 +328,38 @@ def test_trial_does_not_depend_on_whether_the_calipers_came_first(
         figures.append((document["counts"], document["sizes"]))
     assert figures[0] == figures[1]
     assert document["sizes"]["pairs"] == len(SCENES[attempt.scene])
+
+
+def test_confirming_an_imported_list_accepts_its_warning() -> None:
+    with revisit([Attempt("all", has_warning=True)]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        open_check(visit, is_at_tree=False).press(Control.CONFIRM)
+        assert visit.now.route.get_state(TAG_ID) is ScanState.MEASURED
+        apply(visit, do(undo_last))
+        assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
+
+
+def test_missing_fruitlet_of_an_interrupted_loop_stays_not_seen() -> None:
+    with revisit([Attempt("one hidden", "glance")]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        check = open_check(visit)
+        for _ in range(2):
+            assert [row.presence for row in check.listed.missing] == [Presence.NOT_SEEN]
+            assert "fell" not in check.labels[0] and not check.view.find_action(Control.BARE)
+            check.press(Control.CONFIRM)
+            assert visit.now.route.get_state(TAG_ID) is ScanState.MEASURED
+            assert [row.presence for row in check.listed.missing] == [Presence.NOT_SEEN]
+            assert not check.listed.is_complete and visit.now.visit.scanned == 1
+            check.press(Control.REOPEN)
+
+
+def test_empty_interrupted_loop_is_never_bare() -> None:
+    with revisit([Attempt("nothing", "glance")]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        check = open_check(visit)
+        assert "bare" not in check.labels[0]
+        with pytest.raises(CommandRefusedError):
+            apply(visit, on_list(call_bare))
+        check.press(Control.CONFIRM)
+        assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
+        assert not check.listed.count(Presence.FALLEN)

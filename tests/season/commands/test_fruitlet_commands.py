@@ -34,7 +34,6 @@ from fieldcam.season.commands.checks import (
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import build_record, load_clusters
@@ -232,7 +231,6 @@ def test_fruitlet_added_by_hand_outlives_an_unusable_last_photo(
     made.store.save_result(made.take(first.id, TAG_ID).key, encoded(blurred), 1.0)
     for request in (one_more(8.25), *[do(retake)] * is_rejected):
         apply(first, request)
-    assert "4 of 4 fruitlets" in apply(first, do(finish_scan))
     assert get_forecast_input(first) == [[9], [8], [7.5], [8.25]]
 
 
@@ -251,7 +249,6 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
     if answer is not None:
         apply(visit, on(3, answer_on_sheet, answer))
-    apply(visit, do(finish_scan))
     present = [each for each in get_forecast_input(visit) if each[-1] is not Presence.FALLEN]
     listed = visit.now.load_list(TAG_ID)
     assert listed.on_tree == len(present) == on_tree

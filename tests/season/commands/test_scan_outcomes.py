@@ -14,6 +14,7 @@ from support.outcomes import read_counted
 from support.requests import (
     SHOOT,
     START_PREVIEW,
+    WALK_ON,
     apply,
     ask,
     do,
@@ -24,7 +25,7 @@ from support.requests import (
 from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.live import open_walk_harness
-from support.walks.stored import StoredWalk, raw_pair, small_store
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
@@ -34,13 +35,11 @@ from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import mark_same_cluster
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Missing
-from fieldcam.storage.journal.legacy import Decided
 from fieldcam.tracking.tracks import build_block_record
-from fieldcam.types import Action, Answer, Presence, ScanState
+from fieldcam.types import Answer, Presence, ScanState
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.tui.text.walk import build_band
 
@@ -73,7 +72,7 @@ def open_visit(walk: OrchardWalk, day: int = 4) -> OpenVisit:
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("fruit", "degrees", "headline"),
-    [(CLUSTER, 0, "○ INCOMPLETE"), ((), 80, "? CHECK"), (OTHER_CLUSTER, 80, "? CHECK")],
+    [(CLUSTER, 0, "✗ RETAKE"), ((), 80, "? CHECK"), (OTHER_CLUSTER, 80, "? CHECK")],
 )
 def test_unknown_scan_stays_to_do_until_a_good_loop(
     walk: OrchardWalk, fruit: tuple[Fruit, ...], degrees: float, headline: str
@@ -111,7 +110,7 @@ def test_failed_analysis_leaves_the_cluster_to_do(walk: OrchardWalk) -> None:
 @pytest.mark.integration
 def test_ambiguous_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
-    walk.send(do(finish_scan))
+    walk.send(WALK_ON)
     third = add_views(walk.harness.made, 5, later(ring(SIZES_MM)))
     rates = [row.rate_mm_per_day for row in third.now.load_list(TAG_ID).fruitlets]
     assert rates == pytest.approx([0.9 / 5] * 4)
@@ -145,7 +144,7 @@ def test_count_of_zero_says_bare_until_fruit_is_seen(
 def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None:
     circle(walk, ())
     walk.send(on(1, keep_hidden))
-    walk.send(do(finish_scan))
+    walk.send(WALK_ON)
     assert not read_counted(open_visit(walk))
 
 
@@ -175,17 +174,6 @@ def test_advice_waits_while_empty_or_ambiguous_scans_could_change_it(
     assert advise(360) == (320, "do_not_thin")
 
 
-def test_finished_scan_of_an_older_version_needs_no_end_of_its_pass(tmp_path: Path) -> None:
-    with small_store(tmp_path) as store:
-        made = StoredWalk(store)
-        saved = store.save(
-            raw_pair(), made.visit(), tag_expected=TAG_ID, pass_id=1, is_followed=True
-        )
-        made.read(saved.key, TAG_ID)
-        store.append(Decided(saved.key, Action.ACCEPT, follows_verdict=True))
-        assert len(read_counted(OpenVisit(store, made.visit()))) == 5
-
-
 @pytest.mark.parametrize(("sd_mm", "presence"), [(1.7, Presence.SIZED), (1.9, Presence.SEEN)])
 def test_imprecise_size_is_only_seen(tmp_path: Path, sd_mm: float, presence: Presence) -> None:
     king, *laterals = ring()
@@ -200,19 +188,12 @@ def test_caliper_sheet_measures_a_cluster_whose_scan_failed(
     walk: OrchardWalk, fruit: tuple[Fruit, ...]
 ) -> None:
     circle(walk, fruit)
-    walk.send(do(finish_scan))
+    walk.send(WALK_ON)
     walk.send(do(go_to, TAG_ID))
     for _ in CLUSTER:
         walk.send(do(enter_caliper, 11.0))
     assert walk.state.route.get_state(TAG_ID) is ScanState.MEASURED
     assert list(read_counted(open_visit(walk)).values()) == [(Presence.SIZED, 11.0)] * 4
-
-
-def test_finish_moves_on_from_a_bare_cluster(walk: OrchardWalk) -> None:
-    walk.send(do(enter_count, TAG_ID, walk.state.day, 0))
-    walk.send(do(go_to, TAG_ID))
-    walk.send(do(finish_scan))
-    assert walk.state.tag_id == 12
 
 
 @pytest.mark.parametrize(("angles_deg", "is_measured"), [((0,), False), ((0, 30, -30), True)])

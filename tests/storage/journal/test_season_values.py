@@ -102,17 +102,6 @@ def test_scan_state(
     assert (stop.state, route.next_tag()) == (state, next_tag)
 
 
-def test_accepted_capture_counts_for_tag_it_shows(walk: StoredWalk) -> None:
-    visit = walk.visit()
-    capture = walk.take(visit, 12).key
-    walk.read(capture, 11)
-    walk.store.append(Kept(capture))
-    route = walk.season.build_route(FIRST_DAY)
-    assert {s.tag_id: s.state for s in route.stops if s.state is not ScanState.TODO} == {
-        11: ScanState.MEASURED
-    }
-
-
 def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     visit = walk.visit()
     capture = walk.take(visit, 11).key
@@ -124,8 +113,6 @@ def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     assert (route.taken, route.skipped, route.next_tag(12)) == (1, 1, 22)
     walk.store.append(Skipped(visit, 22))
     assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11
-    walk.store.append(Kept(capture))
-    assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11  # It still shows no fruit.
 
 
 def test_route_lists_planned_then_learned_tags(walk: StoredWalk) -> None:
@@ -192,7 +179,7 @@ def test_count_of_the_last_visit_uses_only_earlier_measured_scans(walk: StoredWa
     capture = walk.store.save(raw_pair(99), walk.visit(3), tag_expected=11, is_followed=True).key
     walk.read(capture, 11, fruitlets=4)
     assert (count_before(walk, 0), count_before(walk, 7)) == (None, 3)
-    walk.store.append(Kept(capture))
+    open_check(OpenVisit(walk.store, walk.visit(3))).press(Control.CONFIRM)
     assert count_before(walk, 7) == 4
 
 
@@ -222,14 +209,12 @@ def test_walk_resumes_where_it_stopped(walk: StoredWalk, tmp_path: Path) -> None
     visit = walk.visit()
     walk.store.append(WalkOpened(walk.block, visit))
     walk.accept(visit, 11)
-    pending = walk.take(visit, 12).key
+    walk.take(visit, 12)
     walk.store.close()
     with small_store(tmp_path) as store:
         assert find_last_walk(store) == WalkOpened(walk.block, visit)
         resumed = VisitReader(store, visit)
         assert (resumed.now.tag_id, resumed.build_state().waiting) == (12, 1)
-        store.append(Kept(pending))
-        assert resumed.now.tag_id == 21
         store.append(Moved(visit, 22))
         assert resumed.now.tag_id == 22
 
@@ -242,16 +227,15 @@ def test_seconds_per_cluster_survive_a_clock_set_back_a_year(tmp_path: Path) -> 
         if number == 2:
             clock.wall -= timedelta(days=365)
         shutter = clock()
-        saved = walk.store.save(raw_pair(number), visit=visit, tag_expected=tag_id, shutter=shutter)
-        walk.store.append(Kept(saved.key))
+        walk.store.save(raw_pair(number), visit=visit, tag_expected=tag_id, shutter=shutter)
     times = walk.season.visits[FIRST_DAY].compute_times()
     assert [(c.tag_id, c.at_cluster_s, c.since_last_s) for c in times.clusters] == [
         (11, 0.0, None),
-        (12, 0.0, 20.0),
-        (21, 0.0, 20.0),
-        (22, 0.0, 20.0),
+        (12, 0.0, 10.0),
+        (21, 0.0, 10.0),
+        (22, 0.0, 10.0),
     ]
-    assert times.median_s == 20.0
+    assert times.median_s == 10.0
 
 
 def test_pauses_do_not_count_as_work(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from support.walks.stored import flip_a_bit, forget_caches, list_events, small_s
 from fieldcam.errors import CorruptResultError, ExitCode
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.state import Stage
-from fieldcam.storage.journal.events import Analyzed
+from fieldcam.storage.journal.events import Analyzed, Moved
 from fieldcam.storage.store.captures import read_result
 from fieldcam.storage.store.folder import Objects
 from fieldcam.storage.store.recovery import verify_folder
@@ -66,6 +66,7 @@ def test_intact_file_that_is_no_result_is_reported(tmp_path: Path) -> None:
 def test_corruption_during_walk_stops_no_screen(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path) as walk:
         walk.made.accept(walk.visit, 11)
+        walk.store.append(Moved(walk.visit, 12))
         flip_a_bit(find_first_result(tmp_path))
         forget_caches()
         walk.start()

@@ -7,13 +7,13 @@ from time import monotonic, sleep
 from unittest.mock import patch
 
 import pytest
-from support.requests import do
+from support.requests import CONFIRM, apply
 from support.walks.grown import DAYS, grown_field
 from support.walks.live import PATIENCE_S, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, select, small_store
 
 import fieldcam
-from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import (
     BlockCreated,
@@ -59,7 +59,7 @@ def test_fruitlets_have_the_sizes_and_rates_of_the_forecast(walk: StoredWalk) ->
         )
 
 
-def test_a_glance_has_fruitlets_only_once_a_person_accepts_it(walk: StoredWalk) -> None:
+def test_a_glance_has_fruitlets_only_once_a_person_confirms_it(walk: StoredWalk) -> None:
     before = select(walk.store, SIZES)
     capture = walk.store.save(raw_pair(99), walk.visit(8), tag_expected=21, is_followed=True).key
     walk.read(capture, 21)
@@ -68,7 +68,7 @@ def test_a_glance_has_fruitlets_only_once_a_person_accepts_it(walk: StoredWalk) 
     assert select(walk.store, "SELECT count(*), count(number) FROM detections WHERE tag = 21") == [
         (8, 0)
     ]
-    walk.store.append(Kept(capture))
+    apply(OpenVisit(walk.store, walk.visit(8)), CONFIRM)
     update_tables(walk.store)
     assert len(select(walk.store, SIZES)) == len(before) + 5
 
@@ -158,7 +158,7 @@ def test_walk_updates_the_tables_after_each_finished_scan(tmp_path: Path) -> Non
     with open_walk_harness(tmp_path) as walk:
         walk.start()
         walk.shoot(make_walk_result(11))
-        walk.after(do(finish_scan), Done)
+        walk.after(CONFIRM, Done)
         deadline_s = monotonic() + PATIENCE_S
         while "fruitlets" not in str(
             select(walk.store, "SELECT name FROM sqlite_schema")

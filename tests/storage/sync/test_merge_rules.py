@@ -38,7 +38,6 @@ from fieldcam.season.commands.checks import (
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.teamwork import resolve_conflict
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
@@ -119,7 +118,6 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     ],
     "open_cluster": lambda n: [do(open_cluster, 11), do(enter_caliper, Answer.FALLEN, 1)],
     "enter_caliper": lambda n: [do(open_cluster, 11), do(enter_caliper, 12.0 + n, 1)],
-    "finish_scan": lambda n: [do(finish_scan)],
     "retake": lambda n: [do(retake)],
     "correct_tag": lambda n: [do(correct_tag, 11 + n)],
     "include": lambda n: [do(include_gray_ring, n)],

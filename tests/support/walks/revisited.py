@@ -7,7 +7,6 @@ from pathlib import Path
 
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Kept
 from fieldcam.types import EntryId
 from support.factories.clusters import Pose, Sphere, made_view, ring
 from support.factories.results import encoded
@@ -35,8 +34,6 @@ class Revisited:
         assert result.tag is not None
         read = replace(result, tag=replace(result.tag, id=TAG))
         self.made.store.save_result(capture, encoded(read), 400.0)
-        if visit != self.visit:
-            self.made.store.append(Kept(capture))
         return capture
 
     @property

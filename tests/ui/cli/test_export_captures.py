@@ -20,7 +20,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.errors import ExitCode
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.storage.formats.ply import VERTEX
-from fieldcam.storage.journal.events import BlockCreated, Kept
+from fieldcam.storage.journal.events import BlockCreated
 
 
 @pytest.fixture
@@ -185,6 +185,5 @@ def test_fruitlet_that_one_view_missed_counts_as_without_mask(
                 "", ring([12.0, 11.0, 10.0, 9.0, 8.0]), Pose(orbit_deg=orbit_deg)
             ).result
             store.save_result(key, encoded(replace(result, fruitlets=result.fruitlets[:shown])), 1)
-            store.append(Kept(key))
         captures = list_accepted_captures(walk.season)
         assert [load_reviewed_capture(walk.season, e).without_mask for e in captures] == expected

@@ -9,7 +9,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.state import WalkState, WalkSummary
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Kept, Skipped
+from fieldcam.storage.journal.events import Skipped
 from fieldcam.types import ReasonCode, ScanState, Status, WalkRoute
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
@@ -138,10 +138,10 @@ def test_all_done_only_if_nothing_was_left_out() -> None:
     assert (band.tone, band.headline) == (Tone.ASK, "! END OF ROUTE")
     assert "Skipped: tags 11, 21. Not analyzed: tag 12." in band.sentence
     for is_later in (False, True):
-        summary = WalkSummary(4, 0, 0, (11, 12), is_later)
+        summary = WalkSummary(4, 0, 0, is_later)
         band = build_band(replace(ended(*[done] * 4), summary=summary), None)
         assert (band.tone, band.headline) == (Tone.GOOD, "✓ ALL DONE")
-        assert "tags 11, 12" in band.sentence and ("forecast" in band.sentence) is is_later
+        assert ("forecast" in band.sentence) is is_later
 
 
 def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
@@ -155,12 +155,9 @@ def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
         made.discard(again)
         made.accept(visit, 11)
         made.accept(visit, 12)
-        unread = made.take(visit, 21).key
-        store.append(
-            Kept(unread),
-            Skipped(visit, 22),
-        )
-        assert view.build_state().summary == WalkSummary(3, 1, 1, (21,), True)
+        made.accept(visit, 21)
+        store.append(Skipped(visit, 22))
+        assert view.build_state().summary == WalkSummary(3, 1, 1, True)
 
 
 def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) -> None:

@@ -13,7 +13,6 @@ from textual.widgets import Input
 
 from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, mark_king, match
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
@@ -90,17 +89,13 @@ def test_photos_wrap_around_and_marks_apply_to_the_one_shown(past: Past) -> None
             await driven.press("right")
             assert caption in driven.text
         await driven.click_ring("#now", "3")
-        await driven.press("k", "m", *"9.5", "enter", "m", "escape", "enter")
-        assert "nothing to keep" in driven.text
-        await driven.press("n", "enter")
+        await driven.press("k", "m", *"9.5", "enter", "m", "escape", "n")
         assert "Tag 12" in driven.text
 
-    *marks, finish = drive(SMALL, script).walk.asked
-    assert marks == [
+    assert drive(SMALL, script).walk.asked == [
         do(mark_king, Pick(11, FIRST_DAY, 3, DetectionRef(past.captures[1], 2))),
         do(add_by_hand, Pick(11, FIRST_DAY, 6), 9.5),
     ]
-    assert finish == do(finish_scan, (12, FIRST_DAY))
 
 
 def test_caliper_size_is_validated_and_entered(past: Past) -> None:

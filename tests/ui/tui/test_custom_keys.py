@@ -8,7 +8,7 @@ from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.scan_progress import finish_scan
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.types import Status
 from fieldcam.ui.tui.app import WALK_BINDINGS
 from fieldcam.ui.tui.keys import CustomKeys, read_keys
@@ -24,26 +24,26 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
     assert read_keys(tmp_path / "keys.toml", WALK_BINDINGS) == CustomKeys()
     found = read(
         tmp_path,
-        'finish = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "j"\n',
+        'undo = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "j"\n',
     )
     assert found.problems == (
         "keys.toml: next_tree keeps its default key because PgDn is used for Photo.",
     )
-    assert found.keymap == {"finish": "f5", "help": "f1", "note": "r", "retake": "j"}
+    assert found.keymap == {"undo": "f5", "help": "f1", "note": "r", "retake": "j"}
 
 
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ('finsh = "f5"', "There is no command 'finsh'. Did you mean finish?"),
+        ('unod = "f5"', "There is no command 'unod'. Did you mean undo?"),
         (
             'xyzzy = "f5"',
-            "There is no command 'xyzzy'. The commands are capture, finish, retake, ",
+            "There is no command 'xyzzy'. The commands are capture, retake, ",
         ),
-        ('finish = "r"', "finish keeps its default key because R is used for Retake."),
+        ('undo = "r"', "undo keeps its default key because R is used for Retake."),
         (
-            'finish = "f5"\nretake = "f5"',
-            "retake keeps its default key because F5 is used for Finish.",
+            'undo = "f5"\nretake = "f5"',
+            "retake keeps its default key because F5 is used for Undo.",
         ),
         ('note = "q"', "note keeps its default key because Q is used for Quit."),
         ('retake = "esc"', "retake keeps its default key because Esc is used for Back."),
@@ -54,23 +54,22 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
             'capture = "f5"\nskip = "space"',
             "skip keeps its default key because Space is used for Photo.",
         ),
-        ('finish = "retrun"', "finish keeps its default key because there is no key 'retrun'."),
-        ('finish = "camera"', "there is no key 'camera'"),
-        ('finish = "full stop"', "there is no key 'full stop'"),
-        ('finish = ""', "there is no key ''"),
-        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Finish."),
-        ("finish = 5", 'finish needs a key in quotes, such as finish = "f5".'),
-        ("finish = []", "finish needs a key in quotes"),
+        ('undo = "retrun"', "undo keeps its default key because there is no key 'retrun'."),
+        ('undo = "camera"', "there is no key 'camera'"),
+        ('undo = "full stop"', "there is no key 'full stop'"),
+        ('undo = ""', "there is no key ''"),
+        ("undo = 5", 'undo needs a key in quotes, such as undo = "f5".'),
+        ("undo = []", "undo needs a key in quotes"),
         ('quit = "f10"', "There is no command 'quit'."),
         (
             'note = "ctrl+p"',
             "note keeps its default key because Ctrl+P is used for Search for commands.",
         ),
         ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to quit."),
-        ("\n\nfinish = ", 'keys.toml: Line 3 must look like finish = "f5".'),
+        ("\n\nundo = ", 'keys.toml: Line 3 must look like retake = "f5".'),
         ("[keys]", "Line 1 must look like"),
-        ('finish.key = "f5"', "Line 1 must look like"),
-        ("finish = true", 'finish needs a key in quotes, such as finish = "f5".'),
+        ('undo.key = "f5"', "Line 1 must look like"),
+        ("undo = true", 'undo needs a key in quotes, such as undo = "f5".'),
     ],
 )
 def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str, why: str) -> None:
@@ -81,11 +80,11 @@ def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str,
 
 
 def test_invalid_line_does_not_affect_others(tmp_path: Path) -> None:
-    found = read(tmp_path, '\ufefffinish = "f5"\r\nfinish = "f6"\nretake\nnote = "f7" # ours\n')
-    assert found.keymap == {"finish": "f5", "note": "f7"}
+    found = read(tmp_path, '\ufeffundo = "f5"\r\nundo = "f6"\nretake\nnote = "f7" # ours\n')
+    assert found.keymap == {"undo": "f5", "note": "f7"}
     assert found.problems == (
-        "keys.toml: finish already has a key, so line 2 is ignored.",
-        'keys.toml: Line 3 must look like finish = "f5".',
+        "keys.toml: undo already has a key, so line 2 is ignored.",
+        'keys.toml: Line 3 must look like retake = "f5".',
     )
 
 
@@ -101,25 +100,25 @@ def test_unrelated_file_gives_few_errors(tmp_path: Path, content: bytes) -> None
 
 def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
     """Retake's default key stays reserved unless Retake is validly remapped."""
-    found = read(tmp_path, 'finish = "r"\nretake = "q"\n')
+    found = read(tmp_path, 'undo = "r"\nretake = "q"\n')
     assert len(found.problems) == 2 and not found.keymap
 
 
 @pytest.mark.integration
 def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
-    found = read(tmp_path, 'finish = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
+    found = read(tmp_path, 'undo = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
     assert found.problems == ()
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
-        assert "f5 Finish" in driven.text and "j Retake" in driven.text
-        await driven.press("r", "enter", "j", "f5", "f7")
+        assert "f5 Undo" in driven.text and "j Retake" in driven.text
+        await driven.press("r", "u", "j", "f5", "f7")
         await driven.press("question_mark")
-        assert "J Discard" in driven.read(".box") and "F5 Finish the scan" in driven.read(".box")
+        assert "J Discard" in driven.read(".box") and "F5 Undo the last" in driven.read(".box")
 
     assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [
         do(retake),
-        do(finish_scan),
+        do(undo_last),
         SHOOT,
     ]
 
@@ -137,4 +136,4 @@ def test_buttons_name_custom_keys(tmp_path: Path) -> None:
 
 
 def test_former_command_names_still_work(tmp_path: Path) -> None:
-    assert read(tmp_path, 'accept = "f5"\nblock = "f6"').keymap == {"finish": "f5", "route": "f6"}
+    assert read(tmp_path, 'strike = "f5"\nblock = "f6"').keymap == {"remove": "f5", "route": "f6"}

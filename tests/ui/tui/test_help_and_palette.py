@@ -9,7 +9,6 @@ from support.screens import SMALL, AppDriver, drive, until
 from textual.binding import Binding
 
 from fieldcam.season.commands.navigation import skip_cluster
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.types import Status
 from fieldcam.ui.tui.app import FieldcamApp
@@ -19,7 +18,6 @@ from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 
 PLAIN = (
-    "Finish the scan and go on",
     "Undo the last step",
     "Skip the cluster that is due",
     "Quit",
@@ -41,13 +39,12 @@ def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
         own = {binding.tooltip for binding in bindings if binding.tooltip}
         elsewhere = {"Measure with calipers", "Menu: all other commands", "Check the list"}
         assert (own - elsewhere) | {"Confirm the list", "One is hidden"} <= set(commands)
-        for name in PLAIN[:3]:
+        for name in PLAIN[:2]:
             commands[name].callback()
             await driven.settle()
         await driven.press("enter")
 
     assert drive(SMALL, script).walk.asked == [
-        do(finish_scan),
         do(undo_last),
         do(skip_cluster, 12, ""),
     ]

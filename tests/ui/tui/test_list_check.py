@@ -21,7 +21,6 @@ from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import list_unchecked
@@ -281,8 +280,7 @@ def test_no_action_confirms_fruit_that_nobody_saw_confirmed(made: StoredWalk) ->
     visit = scan(made, 4, [*zigzag(), *NEIGHBORS])
     check = open_check(visit)
     tap_sphere(check, NEIGHBORS[0])
-    for request in do(finish_scan), do(step, 1):
-        apply(visit, request, is_approved=True)
+    apply(visit, do(step, 1))
     listed = check.listed
     assert (listed.outcome, listed.needs_check) == (ScanOutcome.UNKNOWN, True)
     assert not (listed.is_confirmed or list_rates(listed) or listed.count(Presence.FALLEN))

@@ -9,8 +9,8 @@ from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
 from fieldcam.season.commands.navigation import go_to, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
 from fieldcam.ui.tui.app import WALK_BINDINGS
@@ -100,10 +100,10 @@ def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkStat
         await driven.send(state)
         await driven.press("o", "enter", "enter", "n", "down", "enter")
         assert isinstance(driven.app.screen, YesNoDialog) and take_changes(driven) == []
-        await driven.press("y", "y", "enter", "y")  # The scan is not complete.
-        assert take_changes(driven) == [do(finish_scan)] * 2
+        await driven.press("y", "enter")
+        assert take_changes(driven) == [do(undo_last)] * 2
 
-    drive(SMALL, script, NO_IMAGES)
+    drive(SMALL, script, NO_IMAGES, own_keymap={"undo": "enter"})
 
 
 @pytest.mark.integration
@@ -114,11 +114,11 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         await driven.send(state)
         await driven.press("o", "enter", "space")
         await driven.send(saved)
-        await driven.press("enter", "y")  # The scan is not complete.
+        await driven.press("enter")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert take_changes(driven) == [SHOOT, do(finish_scan)]
+        assert take_changes(driven) == [SHOOT, do(undo_last)]
 
-    drive(SMALL, script, NO_IMAGES)
+    drive(SMALL, script, NO_IMAGES, own_keymap={"undo": "enter"})
 
 
 @pytest.mark.parametrize(

@@ -4,15 +4,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.states import AIM, verdict, with_step
+from support.factories.states import AIM, verdict
 from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 from textual.events import Key
 
 from fieldcam.season.commands.navigation import go_to_next_tree
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.types import Status
-from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
 from fieldcam.ui.tui.keys import list_key_commands
@@ -52,16 +50,6 @@ def test_question_is_heard_and_ends_with_a_button_or_the_next_tag(key: str | Non
 
     driven = drive(SMALL, script)
     assert driven.sound.played == [Tune.QUESTION] and not driven.walk.asked
-
-
-def test_enter_asks_before_it_finishes_early(tmp_path: Path) -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(with_step(verdict(tmp_path, Status.ACCEPT), NextStep.LEFT))
-        await driven.press("enter", "enter")
-        assert not driven.walk.asked
-        await driven.press("enter", "y")
-
-    assert drive(SMALL, script).walk.asked == [do(finish_scan)]
 
 
 def test_other_buttons_do_nothing_and_rare_commands_are_in_the_menu(tmp_path: Path) -> None:

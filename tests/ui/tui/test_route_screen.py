@@ -6,13 +6,12 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import Pose, later, ring
 from support.factories.states import AIM
-from support.requests import apply, do
+from support.requests import WALK_ON, apply, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, revisited, without
 
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import ScanState, Stop
 from fieldcam.ui.tui.screens.route_screen import SYMBOLS
@@ -59,7 +58,7 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
 
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
-        apply(OpenVisit(cluster.made.store, cluster.visit), do(finish_scan))
+        apply(OpenVisit(cluster.made.store, cluster.visit), WALK_ON)
         state = cluster.state
         assert state.shown is not None
         drive(LARGE, script)
@@ -82,7 +81,6 @@ def test_a_marked_cluster_is_counted_on_the_walk_or_on_its_own_screen(tmp_path: 
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, later(ring()), Pose())
         visit = OpenVisit(cluster.made.store, cluster.visit)
-        apply(visit, do(finish_scan))
         apply(visit, do(go_to, TAG))
         asked = drive(SMALL, script).walk.asked
         assert asked == [do(enter_count, TAG, visit.now.day, each) for each in (6, 5)]

@@ -22,7 +22,6 @@ from fieldcam.season.commands.checks import confirm_list, remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import skip_cluster
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
 from fieldcam.season.commands.undo import redo, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
@@ -42,7 +41,6 @@ from fieldcam.workflows.walk.messages import CorruptionFound, StorageFailed
 pytestmark = pytest.mark.integration
 TAPS = {
     ("More", "Photo"): SHOOT,
-    ("More", "Finish"): do(finish_scan),
     ("Retake",): do(retake),
     ("Undo",): do(undo_skip_or_edit, 12),
     ("More", "Redo"): do(redo, 12),
@@ -90,7 +88,7 @@ def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
 
     walk = drive(SMALL, script).walk
     assert by_number(walk.asked) == list(TAPS.values())
-    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 3
+    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 2
 
 
 def test_skip_at_a_finished_cluster_names_and_skips_the_next_one() -> None:

@@ -23,7 +23,6 @@ from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.checks import add_hidden, remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import redo, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import (
@@ -73,7 +72,6 @@ def test_top_bar_names_only_what_is_unusual() -> None:
 
 KEYS = {
     "space": SHOOT,
-    "enter": do(finish_scan),
     "r": do(retake),
     "backspace": do(retake),
     "ctrl+y": do(redo),

@@ -14,9 +14,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake, start_again
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Kept
 from fieldcam.storage.journal.legacy import Decided
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
@@ -83,19 +81,6 @@ def test_a_scan_whose_views_are_all_rejected_is_due_again(made: StoredWalk) -> N
     reprocess(made, [BLURRED] * 3)
     assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
     assert not read_counted(visit)
-
-
-@pytest.mark.parametrize("is_from_0_6_0", [False, True])
-def test_a_photo_that_the_operator_kept_counts_whatever_its_verdict(
-    made: StoredWalk, is_from_0_6_0: bool
-) -> None:
-    visit = photograph(made, [BLURRED])
-    if is_from_0_6_0:
-        made.store.append(Kept(next(iter(made.season.captures))))
-    else:
-        apply(visit, do(finish_scan), is_approved=True)
-    reprocess(made, [DARK])
-    assert list_used(visit) == [True]
 
 
 def test_a_photo_that_the_operator_discarded_stays_so(made: StoredWalk) -> None:

@@ -9,11 +9,10 @@ from pathlib import Path
 
 import pytest
 from support.recorded_pairs import write_calibration
-from support.requests import SHOOT, START_PREVIEW, do
+from support.requests import SHOOT, START_PREVIEW, WALK_ON
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam._util.limits import CALIBRATION
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.types.state import CameraState
 from fieldcam.ui.cli.checks import Health
@@ -46,7 +45,7 @@ def test_capture_records_active_calibration(tmp_path: Path) -> None:
         walk.start(LatestCalibration(walk.store))
         assert capture_and_get_calibration(walk) == first
         second = calibrate(walk, "made while the app runs")
-        walk.send(do(finish_scan))
+        walk.send(WALK_ON)
         assert capture_and_get_calibration(walk) == second
         assert len({each.taken.calibration for each in walk.captures}) == 2
 

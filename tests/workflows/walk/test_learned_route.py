@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 from support.factories.results import encoded
-from support.requests import do
+from support.requests import CONFIRM, do, on_list
 from support.walks.live import WalkHarness, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import correct_tag, retake
+from fieldcam.season.commands.checks import reopen
 from fieldcam.season.commands.errors import Alternative
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.storage.journal.events import RoutePlanned, TagAssigned
@@ -44,9 +44,9 @@ def list_stops(state: WalkState) -> list[tuple[str | None, int]]:
 
 
 def take(walk: WalkHarness, tag_id: int) -> WalkState:
-    """Take and accept a capture that shows the given tag."""
+    """Take a photo that shows the given tag, and confirm its list."""
     walk.shoot(make_walk_result(tag_id))
-    return walk.after(do(finish_scan), Done)[1]
+    return walk.after(CONFIRM, Done)[1]
 
 
 def test_each_new_tag_joins_current_tree(walk: WalkHarness) -> None:
@@ -63,7 +63,18 @@ def test_each_new_tag_joins_current_tree(walk: WalkHarness) -> None:
     assert refused.message == "Tree 2 has no clusters yet."
     state = take(walk, 8)
     assert list_stops(state) == [("1", 5), ("1", 3), ("2", 8)]
-    assert (state.tag_id, state.learning, state.tree) == (None, True, "2")
+    assert (state.tag_id, state.learning, state.tree) == (8, False, "2")
+
+
+def test_press_after_a_restart_learns_the_next_tag_of_the_tree(walk: WalkHarness) -> None:
+    walk.start()
+    take(walk, 5)
+    walk.after(do(go_to_next_tree), Done)
+    take(walk, 8)
+    take(walk, 9)
+    walk.live.close()
+    walk.start()
+    assert list_stops(take(walk, 3)) == [("1", 5), ("2", 8), ("2", 9), ("2", 3)]
 
 
 def test_tags_of_unknown_trees_have_no_next_tree(walk: WalkHarness) -> None:
@@ -79,13 +90,13 @@ def test_new_tag_gets_a_normal_verdict_and_decision(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot()
     assert state.tag_id is None and state.shown is not None
-    refused, _ = walk.after(do(finish_scan), Refused)
+    refused, _ = walk.after(CONFIRM, Refused)
     sentence = "This photo's tag is not known yet."
     assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
     walk.analysis.waiting[0].set_result(encoded(make_walk_result(7)))
     assert walk.listener.next(VerdictReady).tag_id == 7
-    done, state = walk.after(do(finish_scan), Done)
-    assert done.message.startswith("Tag 7 is finished")
+    done, state = walk.after(CONFIRM, Done)
+    assert done.message.startswith("Tag 7: confirmed")
 
 
 def test_late_result_joins_tree_where_captured(walk: WalkHarness) -> None:
@@ -105,6 +116,7 @@ def test_revisited_tree_keeps_its_tags_together(walk: WalkHarness) -> None:
     walk.after(do(go_to_next_tree), Done)
     take(walk, 8)
     walk.after(do(go_to, 5), Done)
+    walk.after(on_list(reopen), Done)
     walk.shoot(make_walk_result(6, status=RETAKE, code=ReasonCode.WRONG_TAG))
     walk.analysis.outcomes.append(make_walk_result(6))
     _, state = walk.after(do(correct_tag, 6), VerdictReady)
@@ -153,6 +165,7 @@ def take_planned(walk: WalkHarness) -> None:
     take(walk, 6)
     walk.store.append(RoutePlanned(walk.made.block, (5, 6)))
     walk.after(do(go_to, 5), Done)
+    walk.after(on_list(reopen), Done)
     walk.shoot(make_walk_result(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
 
 

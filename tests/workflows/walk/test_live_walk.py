@@ -6,7 +6,7 @@ from time import monotonic
 
 import pytest
 from support.factories.results import encoded
-from support.requests import CONFIRM, RESTART, SHOOT, SKIP, Request, do, on
+from support.requests import CONFIRM, RESTART, SHOOT, SKIP, WALK_ON, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
@@ -19,9 +19,7 @@ from fieldcam.errors import (
 )
 from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.checks import remove
-from fieldcam.season.commands.errors import Alternative
 from fieldcam.season.commands.navigation import go_to, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.storage.journal.events import RoutePlanned
@@ -100,8 +98,8 @@ def test_capture_is_saved_analyzed_and_accepted(walk: WalkHarness) -> None:
     state = walk.listener.next(Changed).state
     assert (verdict.tag_id, state.waiting) == (11, 0)
     assert state.shown is not None and len(state.shown.numbers) == 5
-    _, state = walk.after(do(finish_scan), Done)
-    assert (state.tag_id, state.shown) == (12, None)
+    walk.after(CONFIRM, Done)
+    assert walk.shoot().tag_id == 12
 
 
 def test_ten_captures_do_not_wait_for_the_analysis(
@@ -168,9 +166,6 @@ def test_failed_analysis_keeps_capture(walk: WalkHarness) -> None:
     assert state.shown is not None
     assert (state.shown.stage, state.shown.failure) == (Stage.FAILED, error.error.message)
     assert (state.waiting, state.failed) == (0, 1)
-    question, _ = walk.after(do(finish_scan), ApprovalRequested)
-    _, state = walk.after(question.approve, Done)
-    assert state.tag_id == 12
 
 
 def test_timed_out_analysis_is_retried_once(walk: WalkHarness) -> None:
@@ -221,7 +216,7 @@ def test_unanalyzed_captures_of_earlier_day_are_analyzed(later: WalkHarness) -> 
 def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(do(finish_scan), Done)
+    walk.after(WALK_ON, Done)
     walk.shoot()
     walk.live.close()
     walk.analysis.asked.clear()
@@ -246,13 +241,11 @@ def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.shown is not None and state.shown.capture.wrong_tag == 12
-    refused, _ = walk.after(do(finish_scan), Refused)
-    assert refused == Refused("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG)
+    walk.after(CONFIRM, Refused)
     walk.analysis.outcomes.append(make_walk_result(12))
     _, state = walk.after(do(correct_tag, 12), VerdictReady)
     assert walk.analysis.asked[-1][1] == Expectation(12)
     assert (state.tag_id, state.shown is not None) == (12, True)
-    walk.after(do(finish_scan), Done)
     assert (state_of(walk, 11), state_of(walk, 12)) == (ScanState.TODO, ScanState.MEASURED)
 
 
@@ -273,28 +266,19 @@ def test_operator_overrides_misread_tag(walk: WalkHarness) -> None:
     # If 11 were still expected, the decoded tag would always be reported as wrong.
     assert walk.analysis.asked[-1][1].tag_id == 99
     assert (state.tag_id, state.warnings) == (11, ())
-    walk.after(do(finish_scan), Done)
     assert state_of(walk, 11) is ScanState.MEASURED
 
 
 def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(do(finish_scan), Done)
+    walk.after(WALK_ON, Done)
     state = walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.warnings == ("Tag 11 is already done.",)
     question, _ = walk.after(do(correct_tag, 11), ApprovalRequested)
     assert question.message.startswith("Tag 11 is already done")
     done, _ = walk.after(do(go_to, 11), Done)
     assert done.message == "At tag 11, which is already done."
-
-
-def test_retake_verdict_is_accepted_only_by_override(walk: WalkHarness) -> None:
-    walk.start()
-    walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.BLURRED))
-    question, _ = walk.after(do(finish_scan), ApprovalRequested)
-    _, state = walk.after(question.approve, Done)
-    assert state.tag_id == 12
 
 
 def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> None:
@@ -309,7 +293,6 @@ def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> 
 
 
 DECISIONS: dict[str, tuple[Request, str]] = {
-    "finish": (do(finish_scan), "the decision"),
     "retake": (do(retake), "the retake"),
     "remove": (on(1, remove), "the correction"),
     "confirm": (CONFIRM, "the confirmation"),
@@ -357,6 +340,16 @@ def test_stepping_wraps_around_route(walk: WalkHarness) -> None:
     assert state.tag_id == 11
 
 
+def test_route_is_walked_to_its_end_with_one_photo_each(walk: WalkHarness) -> None:
+    walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
+    state = walk.start()
+    for tag_id in walk.made.tags:
+        assert walk.shoot(make_walk_result(tag_id)).fruitlets.next_step.is_move
+        _, state = walk.after(CONFIRM, Done)
+    assert state.route.is_complete and state.summary is not None
+    assert [capture.tag_id for capture in walk.captures] == list(walk.made.tags)
+
+
 def test_completion_is_reported(walk: WalkHarness) -> None:
     walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
     walk.start()
@@ -364,7 +357,7 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
         walk.after(SKIP, Done)
     _, state = walk.after(SKIP, Done)
     assert (state.tag_id, state.next_tag) == (None, None)
-    refused, _ = walk.after(do(finish_scan), Refused)
+    refused, _ = walk.after(CONFIRM, Refused)
     assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")
     question, _ = walk.after(SHOOT, ApprovalRequested)
     assert question.message == (
@@ -377,7 +370,8 @@ def test_walk_is_complete_if_all_clusters_are_accepted(walk: WalkHarness) -> Non
     walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
     for tag_id in walk.made.tags:
         walk.made.accept(walk.visit, tag_id)
-    assert walk.start().tag_id is None
+    walk.start()
+    assert walk.after(WALK_ON, Done)[1].tag_id is None
     question, _ = walk.after(SHOOT, ApprovalRequested)
     assert question.message.startswith("All clusters are done.")
     assert walk.camera.taken == 0
@@ -402,7 +396,7 @@ def test_camera_lost_while_opening_is_closed(
 def test_undoing_adds_entries_and_removes_none(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(do(finish_scan), Done)
+    walk.after(CONFIRM, Done)
     before = walk.store.journal.list_ids()
     walk.after(do(undo_last), Done)
-    assert walk.store.journal.list_ids() > before and not walk.captures[0].is_kept
+    assert walk.store.journal.list_ids() > before and not walk.now.load_list(11).is_confirmed

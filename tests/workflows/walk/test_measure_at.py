@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
-from support.requests import ask, do
+from support.requests import CONFIRM, ask, do
 from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, NEAR_TAG
@@ -15,7 +15,6 @@ from fieldcam.errors import InputError
 from fieldcam.season.commands.checks import (
     add_outline,
 )
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -74,7 +73,7 @@ def test_pointed_fruitlet_joins_the_cluster_and_can_be_undone(walk: WalkHarness)
 
 def test_pointed_fruitlet_is_tracked_and_exported_with_its_mask(walk: WalkHarness) -> None:
     point(walk, shoot(walk), POINTED, Done)
-    walk.after(do(finish_scan), Done)
+    walk.after(CONFIRM, Done)
     season = walk.made.season
     assert 8.25 in [each.diameter_mm for each in season.load_lists(11).by_day[FIRST_DAY].fruitlets]
     reviewed = load_reviewed_capture(season, walk.captures[0])

@@ -7,7 +7,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from support.requests import CONFIRM, SHOOT, SKIP, Request, do, keep_hidden, on
+from support.requests import CONFIRM, SHOOT, SKIP, WALK_ON, Request, do, keep_hidden, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
@@ -16,7 +16,6 @@ from fieldcam.season.commands.captures import correct_tag, retake
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import RawPair, ScanState
@@ -87,22 +86,21 @@ def wait_until_saved(walk: WalkHarness) -> WalkState:
 
 
 def test_presses_do_not_queue(walk: WalkHarness) -> None:
-    """Pressing Space three times and Enter twice at tag 11 gives one capture, which is kept."""
+    """Pressing Space three times and confirming twice at tag 11 gives one capture."""
     walk.start()
     with exposing(walk):
         for press in (SHOOT, SHOOT, walk.camera.press):
             assert walk.after(press, Refused)[0].message == BUSY
         walk.analysis.outcomes.append(make_walk_result(11))
     walk.listener.next(VerdictReady)
-    walk.after(do(finish_scan), Done)
-    _, state = walk.after(do(finish_scan), Refused)
-    assert (state.tag_id, [record.tag_id for record in walk.captures]) == (12, [11])
+    walk.after(CONFIRM, Done)
+    _, state = walk.after(CONFIRM, Refused)
+    assert (state.tag_id, [record.tag_id for record in walk.captures]) == (11, [11])
     stop = state.route.find_stop(11)
     assert stop is not None and stop.state is ScanState.MEASURED
 
 
 DECISIONS: dict[str, Request] = {
-    "finish": do(finish_scan),
     "retake": do(retake),
     "confirm": CONFIRM,
     "hidden": on(None, keep_hidden),
@@ -119,9 +117,7 @@ def test_no_decision_is_made_during_retake(walk: WalkHarness, name: str) -> None
         refused, _ = walk.after(DECISIONS[name], Refused)
         assert refused.message == "A photo of this cluster is being taken. Wait until it appears."
     state = wait_until_saved(walk)
-    assert state.tag_id == 11 and not any(
-        each.is_kept or each.is_discarded for each in walk.captures
-    )
+    assert state.tag_id == 11 and not any(each.is_discarded for each in walk.captures)
 
 
 MOVES: dict[str, Request] = {
@@ -180,7 +176,7 @@ def test_new_tag_joins_tree_where_triggered(tmp_path: Path) -> None:
         walk.camera = SlowCamera()
         walk.start()
         walk.shoot(make_walk_result(5))
-        walk.after(do(finish_scan), Done)
+        walk.after(WALK_ON, Done)
         with exposing(walk):
             done, _ = walk.after(do(go_to_next_tree), Done)
             assert done.message.startswith("You are at tree 2")

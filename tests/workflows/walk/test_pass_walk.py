@@ -24,12 +24,12 @@ from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import BlockCreated, Moved
 from fieldcam.types import Action, ScanState
 from fieldcam.types.fruitlet_lists import MAX_TURN_DEG, NextStep
+from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk import messages
 
@@ -138,12 +138,28 @@ def test_pass_is_the_same_on_a_later_visit(second: SteppedWalk) -> None:
     assert list_captures(second) == [(11, Action.ACCEPT)] * ARC_VIEWS
 
 
-def test_short_pass_counts_only_if_a_person_keeps_it(second: SteppedWalk) -> None:
+def test_press_beside_a_confirmed_cluster_is_for_the_next_one(harness: WalkHarness) -> None:
+    walk = start(harness)
+    walk.send(ask("set_preview", True, False))
+    walk.play(walk.hand.walk_to(11), walk.hand.hold(0.5))
+    walk.send(SHOOT)
+    walk.expose()
+    walk.analyze_all()
+    walk.send(CONFIRM)
+    walk.play(walk.hand.walk_to(None), walk.hand.hold(0.5))
+    walk.send(SHOOT)
+    walk.expose()
+    assert [capture.tag_id for capture in harness.captures] == [11, 12]
+
+
+def test_short_pass_counts_only_if_a_person_confirms_it(second: SteppedWalk) -> None:
     second.play(second.hand.walk_to(11), second.hand.hold(0.5), second.hand.swing(20, 0.5))
     second.analyze_all()
     second.play(second.hand.stay())
     assert second.state.scan_state is ScanState.TODO
-    second.send(do(finish_scan))
+    view = WalkView(second.state)
+    assert view.band.tune is not None and view.can_check and not view.is_check_due
+    second.send(CONFIRM)
     assert second.state.route.get_state(11) is ScanState.MEASURED
     assert list_captures(second) == [(11, Action.ACCEPT)] * 2
 
@@ -334,12 +350,12 @@ def check_next_day(walk: SteppedWalk, tag_id: int) -> None:
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("is_finished", [False, True])
+@pytest.mark.parametrize("is_confirmed", [False, True])
 def test_each_command_does_what_it_says_and_can_be_undone(
-    scanned: SteppedWalk, is_finished: bool
+    scanned: SteppedWalk, is_confirmed: bool
 ) -> None:
-    if is_finished:
-        scanned.send(do(finish_scan))
+    if is_confirmed:
+        scanned.send(CONFIRM)
     for name, row in product(COMMANDS, range(6)):
         scanned.send(do(go_to, TAGS[0]))
         check_command(scanned, name, row, row + 1)
@@ -347,6 +363,5 @@ def test_each_command_does_what_it_says_and_can_be_undone(
 
 @pytest.mark.integration
 def test_confirming_or_scanning_again_changes_no_link(scanned: SteppedWalk) -> None:
-    scanned.send(do(finish_scan))
     check_confirmation(scanned, TAGS[0], 0)
     check_next_day(scanned, TAGS[0])

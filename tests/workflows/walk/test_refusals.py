@@ -15,10 +15,6 @@ SENTENCES = {
         "This photo's tag is not known yet."
         " Press / and choose Tag to set the tag, or press R to retake the photo."
     ),
-    ("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG): (
-        "Found tag 12 but expected 11."
-        " Press R to retake the photo, or press / and choose Tag to set the tag."
-    ),
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
         "These tags are not assigned to trees. Choose Route in Setup to import a CSV file."
     ),

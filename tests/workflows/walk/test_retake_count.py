@@ -10,7 +10,6 @@ from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import NEAR_TAG, raw_pair
 
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import AnalysisFailure, TagCorrected
@@ -54,7 +53,6 @@ def test_rejected_or_unusable_view_counts_as_a_retake(
         walk.after(do(retake), Done)
     # A photo with exactly the same tag would be a repetition of the first.
     walk.shoot(replace(make_walk_result(11, 4), tag=replace(NEAR_TAG, id=11, decision_margin=50.0)))
-    walk.after(do(finish_scan), Done)
     assert count_retaken(walk) == expected
 
 

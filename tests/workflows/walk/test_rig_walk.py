@@ -8,11 +8,10 @@ import numpy as np
 import pytest
 from support.cli import CAMERA_INFO
 from support.emulated_rig import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
-from support.requests import RESTART, SHOOT, Request, do
+from support.requests import RESTART, SHOOT, WALK_ON, Request
 from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.journal import FileRole
@@ -80,7 +79,7 @@ def test_captures_are_saved_with_calibration_and_analyzed(walk: RigWalk) -> None
         assert raw.trigger_ordinal == ordinal
         assert saved.calibration is not None and saved.calibration.read_text() == CALIBRATION
         walk.listener.next(VerdictReady)
-        walk.send(do(finish_scan))
+        walk.send(WALK_ON)
     files = {each.name for each in walk.store.journal.list_files()}
     assert list(map(FileRole.of, files)).count(FileRole.CALIBRATION) == 1
 

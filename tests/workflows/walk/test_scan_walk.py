@@ -13,6 +13,7 @@ from support.requests import (
     CONFIRM,
     SHOOT,
     START_PREVIEW,
+    WALK_ON,
     Request,
     ask,
     do,
@@ -29,7 +30,6 @@ from fieldcam.season.commands.captures import retake, write_note
 from fieldcam.season.commands.checks import confirm_list
 from fieldcam.season.commands.disk_space import TYPICAL_CAPTURE_BYTES
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject, run_if_current
 from fieldcam.season.commands.undo import undo_last
@@ -118,7 +118,7 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     # The middle view of a pass is searched in full again, in case the first one misled.
     assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, True]
     assert list_actions(first.made.season) == [Action.ACCEPT] * 3
-    assert first.after(do(finish_scan), Done)[1].tag_id == 12
+    assert first.shoot().tag_id == 12
 
 
 def test_late_retake_spares_the_next_photo(first: WalkHarness) -> None:
@@ -138,7 +138,7 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
     listed = second.shoot(view(ALL)).fruitlets
     assert listed.next_step is NextStep.DONE
     assert [each.rate_mm_per_day for each in listed.fruitlets] == pytest.approx([GROWN / DAYS] * 6)
-    second.after(do(finish_scan), Done)
+    second.after(WALK_ON, Done)
     second.after(do(go_to, TAG), Done)
     second.after(second.after(SHOOT, ApprovalRequested)[0].approve, Saved)
 
@@ -171,7 +171,7 @@ def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) ->
     _, state = second.after(CONFIRM, Done)
     assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
     assert build_band(state, None).headline == "✓ BARE"
-    _, state = second.after(do(finish_scan), Done)
+    state = second.shoot()
     assert state.tag_id == 12 and state.route.stops[0].state is ScanState.BARE
     assert set(list_finished(second).values()) == {Presence.FALLEN}
 
@@ -180,7 +180,7 @@ def test_incomplete_scan_counts_with_its_usable_views(first: WalkHarness) -> Non
     first.shoot(view(ring()))
     before = first.shoot(flawed(view(ring(), 30), ReasonCode.BLURRED))
     assert before.fruitlets.next_step is NextStep.RETAKE
-    assert first.after(do(finish_scan), Done)[1].tag_id == 12
+    assert first.after(CONFIRM, Done)[1].fruitlets.next_step is NextStep.DONE
     assert list_actions(first.made.season) == [Action.ACCEPT, Action.RETAKE]
     assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
     _, state = first.after(do(undo_last), Done)
@@ -227,7 +227,6 @@ def test_photo_of_another_tag_adds_nothing(first: WalkHarness) -> None:
     listed = first.shoot(flawed(view(ring(), 30, tag_id=12), ReasonCode.WRONG_TAG)).fruitlets
     assert (listed.next_step, listed.used) == (NextStep.RETAKE, before.used)
     assert listed.numbers == before.numbers
-    first.after(do(finish_scan), Done)
     assert (
         list_actions(first.made.season) == [Action.ACCEPT, Action.RETAKE]
         and len(list_finished(first)) == 5
@@ -245,7 +244,7 @@ def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHar
     assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
 
 
-def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -> None:
+def test_scan_of_an_earlier_visit_can_be_confirmed(tmp_path: Path) -> None:
     """As after an import, the walk is on another day."""
     with open_walk_harness(tmp_path, DAYS + 2) as walk:
         cluster = Revisited(walk.made, "", walk.made.visit(DAYS))
@@ -253,8 +252,7 @@ def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -
         cluster.photograph(cluster.visit, without(ALL), Pose(leaf_mm={"from": 8, "to": 40}))
         day = FIRST_DAY + timedelta(DAYS)
         walk.start()
-        walk.after(on_list(confirm_list, True, day=day), Done)
-        _, state = walk.after(do(finish_scan, (TAG, day)), Done)
+        _, state = walk.after(on_list(confirm_list, True, day=day), Done)
         assert (state.tag_id, state.fruitlets.count_before) == (TAG, 5)
         walk.previews.tags = (tag(TAG),)
         walk.after(START_PREVIEW, Saved)  # Today's scan is still open.

@@ -14,7 +14,6 @@ from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands import fruitlets
 from fieldcam.season.commands.checks import Pick
-from fieldcam.season.commands.scan_progress import finish_scan
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.history import ClusterHistory, load_history
@@ -48,7 +47,7 @@ class ClusterScreen(Page):
         "A fruitlet has the same number on both visits. To correct a match, select a\nfruitlet and"
         " type the number that it wrongly has on the other visit."
     )
-    DATA_ACTIONS = frozenset({"king", "undo", "match", "redo", "finish"})
+    DATA_ACTIONS = frozenset({"king", "undo", "match", "redo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,v", "app.pop_screen", "Back", tooltip="Back"),
         Binding("left", "browse(-1)", "Photo", key_display="←→", tooltip="Previous or next photo"),
@@ -59,7 +58,6 @@ class ClusterScreen(Page):
         Binding("1", "match(1)", "Match", key_display="1-9", tooltip="It is that fruitlet"),
         *(Binding(str(n), f"match({n})", "Match", show=False) for n in range(2, 10)),
         Binding("0", "match(0)", "No match", show=False, tooltip="It is another fruitlet"),
-        Binding("enter", "finish", "Finish", show=False, tooltip="Keep this photo's scan as it is"),
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
@@ -245,15 +243,6 @@ class ClusterScreen(Page):
         """Say that the selected fruitlet is the one with this number, or for 0 that it is new."""
         if (pick := self._require_selection()) is not None:
             self.walk.do(fruitlets.match, pick, number)
-
-    def action_finish(self) -> None:
-        """Keep the displayed photo's scan as it is, although it would otherwise be left out."""
-        shown = self._history.shown
-        tag_id = self._history.tag_id
-        if shown is None or tag_id is None or shown.capture.is_kept or shown.capture.is_discarded:
-            self.show_notice(Notice("There is nothing to keep in this photo."))
-        else:
-            self.walk.do(finish_scan, (tag_id, self._history.day))
 
     def action_king(self) -> None:
         """Mark the selected fruitlet as the king fruit."""

@@ -10,12 +10,11 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.timer import Timer
 
-from fieldcam.season.commands import captures, navigation, scan_progress
+from fieldcam.season.commands import captures, navigation
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.commands.undo import redo
 from fieldcam.season.queries.checks import ListPhotos, load_list_photos
 from fieldcam.season.queries.history import load_last_photo
-from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Switch, Tone
 from fieldcam.ui.tui.base_app import BaseApp
@@ -32,13 +31,13 @@ from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.scan import ScanPanel
 from fieldcam.workflows.walk.interface import Walk
-from fieldcam.workflows.walk.messages import ApprovalRequested, Listener, Previewed
+from fieldcam.workflows.walk.messages import Previewed
 from fieldcam.workflows.walk.previews import LIVE_S
 
 PROBLEM_S = 10.0
 WATCH_EVERY_S = 0.2
 """How often the screen checks that its live picture is current."""
-NEED_A_PHOTO = ("retake", "correct_tag", "finish")
+NEED_A_PHOTO = ("retake", "correct_tag")
 
 
 class WalkScreen(RoutePage, CheckingPage):
@@ -52,12 +51,11 @@ class WalkScreen(RoutePage, CheckingPage):
     skip_hint = "scan it instead."
     follows_camera = True
     DATA_ACTIONS = frozenset(
-        {"shoot", "finish", "retake", "control", "undo", "redo", "next_tree", "start_again"}
+        {"shoot", "retake", "control", "undo", "redo", "next_tree", "start_again"}
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         SHUTTER_BINDING,
         *make_configurable(
-            Binding("enter", "finish", "Finish", tooltip="Finish the scan and go on"),
             Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
             Binding("c", "check", "Check", tooltip="Check the list"),
             Binding("u", "undo", "Undo", tooltip="Undo the last step"),
@@ -81,7 +79,6 @@ class WalkScreen(RoutePage, CheckingPage):
         self,
         walk: Walk,
         play: Callable[[Tune, str], None],
-        ask: Listener,
         on_change: Callable[[], None],
     ) -> None:
         """Create the screen.
@@ -89,12 +86,10 @@ class WalkScreen(RoutePage, CheckingPage):
         Args:
             walk: The running walk.
             play: Is called whenever the band asks for something new.
-            ask: Receives the screen's own requests for approval.
             on_change: Is called whenever `view` or `notice` is replaced.
         """
         super().__init__(walk, None, on_change)
         self._play = play
-        self._ask = ask
         self.view: WalkView | None = None
         """What the screen shows, or None before the first state."""
         self.is_paused = False
@@ -314,22 +309,6 @@ class WalkScreen(RoutePage, CheckingPage):
         is_manual = cast(BaseApp[None], self.app).toggle(Switch.MANUAL_SHUTTER)
         self.on_screen_resume()
         self.show_notice(Notice(f"Automatic photos are {'off' if is_manual else 'on'}."))
-
-    def action_finish(self) -> None:
-        """Finish the scan with the views that it has, asking first if it needs more.
-
-        Some Bluetooth shutters send Enter, so this never confirms the list.
-        """
-
-        def finish() -> None:
-            self.send(scan_progress.finish_scan)
-
-        state = self.state
-        listed = state.fruitlets if state else FruitletList()
-        if listed.used and listed.next_step not in (NextStep.DONE, NextStep.CONFIRM):
-            self._ask(ApprovalRequested("This scan is not complete. Finish it anyway?", finish))
-        else:
-            finish()
 
     def action_check(self) -> None:
         """Open the check, although the scan asks for another view or the camera is aiming."""

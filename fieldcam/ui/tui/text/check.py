@@ -93,7 +93,8 @@ def format_missing(row: ListedFruitlet) -> str:
 
 def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
     """Return the label of the button that confirms a list, which names what follows."""
-    if not listed.present and (is_at_tree or listed.is_complete):
+    is_whole = is_at_tree and not listed.is_partial
+    if not listed.present and (is_whole or listed.is_complete):
         return "It is bare"
     if not listed.present or listed.ambiguity is Ambiguity.OTHER_CLUSTER:
         return "None of these is its fruit"
@@ -102,7 +103,9 @@ def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
         label += " as this tag's"
     elif _has_doubt(listed):
         label += " anyway"
-    if is_at_tree and listed.missing:
+    elif listed.is_partial:
+        label += " of a short loop"
+    if is_whole and listed.missing:
         label += f"; {format_numbers(listed.missing)} fell"
     return label
 
@@ -110,7 +113,7 @@ def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
 def is_plain_confirmation(listed: FruitletList, is_at_tree: bool) -> bool:
     """Return whether confirming a list states no fall or bareness, and answers no doubt."""
     states_fall = is_at_tree and bool(listed.missing)
-    return listed.present > 0 and not (states_fall or _has_doubt(listed))
+    return listed.present > 0 and not (states_fall or listed.is_partial or _has_doubt(listed))
 
 
 def _has_doubt(listed: FruitletList) -> bool:

@@ -76,10 +76,9 @@ def format_refusal(text: str, alternative: Alternative | None) -> str:
 def _format_alternative(alternative: Alternative) -> str:
     """Return the key hint that tells the operator what to do instead of a refused command."""
     set_tag = f"{format_menu_hint('Tag')} to set the tag"
-    retake = f"Press {get_key_label('R')} to retake the photo"
+    retake = f"press {get_key_label('R')} to retake the photo"
     return {
-        Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake[0].lower()}{retake[1:]}",
-        Alternative.RETAKE_OR_SET_TAG: f"{retake}, or {set_tag[0].lower()}{set_tag[1:]}",
+        Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake}",
         Alternative.ASSIGN_TREES: ("Choose Route in Setup to import a CSV file"),
     }[alternative]
 

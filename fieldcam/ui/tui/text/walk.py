@@ -4,8 +4,8 @@ from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_count
 from fieldcam.season.commands.foreign_tags import ForeignTag
-from fieldcam.season.commands.route_text import format_tags, format_unfinished
-from fieldcam.season.commands.state import DisplayedCapture, Stage, WalkState
+from fieldcam.season.commands.route_text import format_unfinished
+from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.types import Answer, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
@@ -102,7 +102,6 @@ def format_progress(state: WalkState) -> str:
 def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
     """Return the band for the phase of the current scan."""
     listed = state.fruitlets
-    enter = get_key_label("Enter")
     match find_scan_phase(state):
         case ScanPhase.NO_CLUSTER:
             return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
@@ -113,12 +112,11 @@ def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
             has_photos = bool(listed.used)
             return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", has_photos)
         case ScanPhase.INTERRUPTED:
-            views = format_count(len(listed.used), "view")
-            sentence = f"Circle tag {state.tag_id} again, or press {enter} to keep its {views}."
-            return Band(Tone.ASK, "○ INCOMPLETE", sentence)
+            sentence = f"The loop covered too little. Circle tag {state.tag_id} again."
+            return Band(Tone.ASK, "✗ RETAKE", sentence, "✗ AGAIN", Tune.ERROR, "again")
         case ScanPhase.UNSEEN_WARNING:
-            sentence = f"An imported photo has a warning. Press {enter} to keep it."
-            return Band(Tone.ASK, "? CONFIRM", sentence)
+            sentence = "An imported photo has a warning. Confirm the list to use it anyway."
+            return Band(Tone.ASK, "? CONFIRM", sentence, is_result=True)
         case ScanPhase.OTHER_FRUIT:
             sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
             return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
@@ -148,8 +146,6 @@ def build_end_band(state: WalkState) -> Band:
     sentence = f"Press {get_key_label('S')} to sync. The next visit is in three or more days."
     if summary is None or summary.visited_before:
         sentence = f"Press {get_key_label('S')} to sync. {get_key_label('G')} shows the forecast."
-    if summary is not None and summary.overridden_tags:
-        sentence += f" Kept despite a flaw: {format_tags(summary.overridden_tags)}."
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
 
 
@@ -172,7 +168,7 @@ def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band |
     elif state.uncalibrated and state.camera is CameraState.READY:
         headline = "NO CALIBRATION"
         sentence = f"{state.uncalibrated} Space saves photos."
-    elif state.shown and state.shown.stage is Stage.FAILED and not _is_dealt_with(state.shown):
+    elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.capture.is_discarded:
         headline = "NO SIZES"
         sentence = f"{state.shown.failure} Press Space to try again."
     else:
@@ -180,15 +176,11 @@ def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band |
     return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.ERROR, headline.lower())
 
 
-def _is_dealt_with(shown: DisplayedCapture) -> bool:
-    return shown.capture.is_discarded or shown.capture.is_kept
-
-
 def _find_activity(state: WalkState) -> Band | None:
     """Return the band for a photo that is being taken or analyzed, or None."""
     if state.camera is CameraState.EXPOSING:
         return Band(Tone.BUSY, "● PHOTO", "Hold still.", "● HOLD")
-    if state.shown is None or state.shown.result is not None or _is_dealt_with(state.shown):
+    if state.shown is None or state.shown.result is not None or state.shown.capture.is_discarded:
         return None
     if state.analysis.state is AnalysisState.RESTARTING:
         return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
@@ -202,7 +194,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
     is_flawed = state.fruitlets.next_step is NextStep.RETAKE and not state.fruitlets.is_interrupted
     shown = state.shown
-    has_new_verdict = shown is not None and shown.result is not None and not _is_dealt_with(shown)
+    has_new_verdict = shown and shown.result is not None and not shown.capture.is_discarded
     match cue.guide:
         case Guide.HOLD | Guide.HOLD_FOR_VIEW if is_flawed and has_new_verdict:
             return None  # The flaw is what the operator needs to know.

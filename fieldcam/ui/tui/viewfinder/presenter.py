@@ -59,7 +59,6 @@ TAP_SLACK_PX = 6.0
 MIN_COUNT_BUTTONS = 12
 BUTTONS_BY_KEY = {
     "Space": "Photo",
-    "Enter": "Finish",
     "R": "Retake",
     "#": "Count",
     "P": "Resume",
@@ -443,7 +442,7 @@ class WalkPresenter(PagePresenter):
         main = offer(
             "Check" if view.can_check else "Photo", "Resume" if view.is_paused else "Pause"
         )
-        others = offer("Retake", "Undo", "Finish")
+        others = offer("Retake", "Undo")
         more = partial(self._ask, MORE_BAND, {}, actions)
         photo = view.photo if view.live is None else None
         is_shown = photo is not None and not photo.shown.capture.is_discarded
@@ -468,8 +467,6 @@ class WalkPresenter(PagePresenter):
         actions["Resume" if view.is_paused else "Pause"] = self._toggle_pause
         if view.can_check:
             actions["Check"] = screen.action_check
-        if state.shown is not None:
-            actions["Finish"] = screen.action_finish
         if state.shown is not None and not state.fruitlets.is_confirmed:
             actions["Retake"] = screen.action_retake
             if state.scan_state.is_known:  # A stray touch must not discard a finished scan.
