@@ -124,7 +124,9 @@ class CaptureMachine:
         self._has_just_finished = False
         """Whether it has become complete since the operator came to its cluster."""
         self.is_at_cluster = False
-        """Whether the camera has pointed at the current cluster since it became the current one."""
+        """Whether the current cluster is the last one that the camera has pointed at."""
+        self._left_tag: int | None = None
+        """The last cluster that the camera had pointed at when a key led away from it."""
         self.foreign_tags = frozenset[int]()
         """The tags of other blocks, to which the camera does not lead."""
 
@@ -363,8 +365,11 @@ class CaptureMachine:
         if tag_id != self._retaking:
             self._retaking = None
         if tag_id != self._tag_id:
-            if self._tag_id is not None:  # Otherwise, a photo has just revealed its tag.
-                self.is_at_cluster = False
+            if self.is_at_cluster:
+                self._left_tag = self._tag_id
+            is_revealed = self._tag_id is None and self.is_at_cluster  # By a photo of a new tag.
+            is_back = tag_id is not None and tag_id == self._left_tag
+            self.is_at_cluster = is_revealed or is_back
             self._has_just_finished = False
             self._failures = 0
             if self._orbit is not None and self._orbit.tag_id != tag_id:

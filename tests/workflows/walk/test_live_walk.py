@@ -350,6 +350,18 @@ def test_route_is_walked_to_its_end_with_one_photo_each(walk: WalkHarness) -> No
     assert [capture.tag_id for capture in walk.captures] == list(walk.made.tags)
 
 
+def test_undo_restores_what_the_confirmation_would_state(walk: WalkHarness) -> None:
+    walk.start()
+    walk.shoot(make_walk_result(11))
+    walk.after(CONFIRM, Done)
+    assert not walk.after(do(step, 1), Done)[1].is_at_tree
+    _, state = walk.after(do(undo_last), Done)
+    assert (state.tag_id, state.is_at_tree) == (11, True)
+    walk.after(do(step, 1), Done)
+    walk.shoot(make_walk_result(12))
+    assert not walk.after(do(step, -1), Done)[1].is_at_tree
+
+
 def test_completion_is_reported(walk: WalkHarness) -> None:
     walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
     walk.start()
