@@ -150,7 +150,7 @@ def load_history(
     """Load one cluster's visits and captures, including the capture to display.
 
     `requested` is the tag. The default is the current one, or else the route's last. `capture` is
-    the ID of the capture to display, or a day for its last capture. The default is the last of all.
+    the ID of the capture to display, or a day for its best view. The default is the last day.
     """
     season = state.season
     tags = (*season.route, *(k for k, cluster in season.clusters.items() if cluster.captures))
@@ -164,7 +164,7 @@ def load_history(
         for scan in cluster.scans.values()
         if scan.captures or scan.caliper_sheet or scan.has_measurements
     ]
-    chosen, day = _choose_photo(scans, capture) or (None, state.day)
+    chosen, day = _choose_photo(season, scans, capture) or (None, state.day)
     # One command can state the same thing about each of a fruitlet's detections.
     corrections = {
         (
@@ -196,16 +196,21 @@ def load_history(
 
 
 def _choose_photo(
-    scans: Sequence[Scan], wanted: EntryId | date | None
+    season: StoredSeason, scans: Sequence[Scan], wanted: EntryId | date | None
 ) -> tuple[Capture | None, date] | None:
-    """Return the wanted capture, or else the last, with its day. A caliper visit has none."""
-    pages: list[tuple[Capture | None, date]] = []
+    """Return the wanted capture, or the best one of the wanted or else the last scan, with its day.
+
+    A scan without a usable view gives its last capture, and a caliper visit has none.
+    """
     for scan in scans:
-        pages += [(capture, scan.day) for capture in scan.captures] or [(None, scan.day)]
-    for capture, day in reversed(pages):
-        if wanted == day or (capture is not None and wanted == capture.id):
-            return capture, day
-    return pages[-1] if pages else None
+        for capture in scan.captures:
+            if capture.id == wanted:
+                return capture, scan.day
+    if not scans:
+        return None
+    scan = next((scan for scan in scans if scan.day == wanted), scans[-1])
+    best = find_fullest_photo(season, [season.load_list(scan.tag_id, scan.day)])
+    return best or next(reversed(scan.captures), None), scan.day
 
 
 def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]:

@@ -612,7 +612,8 @@ class Visit:
             if capture.tag_id is None:
                 is_retaken = capture.is_discarded or capture.id in replaced
             else:
-                is_retaken = capture.is_flawed
+                # Nobody retakes one view of a pass, because the others make up for it.
+                is_retaken = capture.is_flawed and capture.taken.pass_id is None
             if is_retaken:
                 retaken.add(capture.id)
         for scan in self.scans:

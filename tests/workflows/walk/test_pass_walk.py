@@ -138,6 +138,14 @@ def test_pass_is_the_same_on_a_later_visit(second: SteppedWalk) -> None:
     assert list_captures(second) == [(11, Action.ACCEPT)] * ARC_VIEWS
 
 
+def test_blurred_view_of_a_pass_is_no_retake(harness: WalkHarness) -> None:
+    walk = start(harness)
+    walk.scan(11)
+    walk.analyze(is_blurred=True)
+    walk.analyze_all()
+    assert not harness.now.visit.retaken
+
+
 def test_press_beside_a_confirmed_cluster_is_for_the_next_one(harness: WalkHarness) -> None:
     walk = start(harness)
     walk.send(ask("set_preview", True, False))
