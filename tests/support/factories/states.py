@@ -30,7 +30,7 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, NextStep
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.workflows.walk.messages import Previewed
 from support.factories.cues import seen, tag
@@ -121,7 +121,8 @@ def verdict(
         for row, each in zip(LAST_VISIT, result.target, strict=False)
     )
     step = NextStep.CONFIRM if fruitlets < len(LAST_VISIT) else NextStep.DONE
-    listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, 40, used=(CAPTURE,))
+    rows = *sized, *LAST_VISIT[fruitlets:]
+    listed = FruitletList(rows, step, 40, used=(CAPTURE,), outcome=ScanOutcome.MEASURED)
     shown = shown.with_list(listed)
     return replace(AIM, season=_SEASON_WITH_CAPTURE, shown=shown, fruitlets=listed)
 

@@ -19,7 +19,7 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Presence
 from fieldcam.types.aiming import Guide
-from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.base_app import REPEAT_S
 from fieldcam.ui.tui.screens import check_screen
@@ -169,7 +169,12 @@ def test_enter_confirms_only_a_plain_list(
 
 
 @pytest.mark.parametrize(
-    "doubt", [{"ambiguity": Ambiguity.WHICH_CLUSTER}, {"disagreements": (Disagreement.CONFLICT,)}]
+    "doubt",
+    [
+        {"ambiguity": Ambiguity.WHICH_CLUSTER},
+        {"disagreements": (Disagreement.CONFLICT,)},
+        {"outcome": ScanOutcome.UNKNOWN},
+    ],
 )
 def test_button_names_the_doubt_that_it_answers(cluster: Revisited, doubt: dict[str, Any]) -> None:
     cluster.photograph(cluster.visit, later(ring()), TURNED)

@@ -7,7 +7,13 @@ from fieldcam._util.text import format_count
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.checks import format_numbers
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import (
+    Ambiguity,
+    Disagreement,
+    FruitletList,
+    ListedFruitlet,
+    ScanOutcome,
+)
 
 AMBIGUITIES = {
     Ambiguity.WHICH_CLUSTER: "This may be a neighbor.",
@@ -103,8 +109,6 @@ def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
         label += " as this tag's"
     elif _has_doubt(listed):
         label += " anyway"
-    elif listed.is_partial:
-        label += " of a short loop"
     if is_whole and listed.missing:
         label += f"; {format_numbers(listed.missing)} fell"
     return label
@@ -113,12 +117,15 @@ def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
 def is_plain_confirmation(listed: FruitletList, is_at_tree: bool) -> bool:
     """Return whether confirming a list states no fall or bareness, and answers no doubt."""
     states_fall = is_at_tree and bool(listed.missing)
-    return listed.present > 0 and not (states_fall or listed.is_partial or _has_doubt(listed))
+    return listed.present > 0 and not (states_fall or _has_doubt(listed))
 
 
 def _has_doubt(listed: FruitletList) -> bool:
+    """Return whether confirming overrules a doubt, such as a short loop or an import's warning."""
     has_duplicate = any(row.may_be is not None for row in listed.fruitlets)
-    return listed.ambiguity is not None or bool(listed.disagreements) or has_duplicate
+    is_left_out = listed.outcome is ScanOutcome.UNKNOWN
+    is_disputed = listed.ambiguity is not None or bool(listed.disagreements)
+    return has_duplicate or is_left_out or is_disputed
 
 
 def format_wrong(day: date) -> str:
