@@ -1,7 +1,6 @@
 """A grower who uses the app without a stereo camera."""
 
 import asyncio
-import re
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -18,6 +17,7 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
 from fieldcam.ui.tui.app import FieldcamApp
+from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.start_options import StartOptions
 from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig
 from fieldcam.workflows.walk.messages import Listener
@@ -42,10 +42,10 @@ class Grower:
             assert time.monotonic() < deadline_s, shown
             await asyncio.sleep(0.05)
         await self._pilot.pause()
-        # Only the Start screen offers the camera.
-        words = re.sub("c Camera|Walk with a stereo camera", "", shown).lower()
-        assert "camera" not in words
-        assert self._shows_photos or "photo" not in words
+        pages = [page for page in self._pilot.app.screen_stack if isinstance(page, FullScreen)]
+        if pages[-1].TITLE != "Start":  # Only the Start screen offers the camera.
+            assert "camera" not in shown.lower()
+            assert self._shows_photos or "photo" not in shown.lower()
         return shown
 
     def drop(self, path: Path) -> None:
@@ -93,7 +93,7 @@ def open_app(data: Path, today: date) -> Iterator[FieldcamApp]:
         app = FieldcamApp(
             begin,
             setup=setup,
-            start_options=StartOptions(data, begin, today=lambda: today),
+            start_options=StartOptions(data, begin),
             data=data,
         )
         yield app

@@ -39,7 +39,7 @@ ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
 MENU_KEYS = {
-    **{"v": "cluster", "i": "device", "s": "sound", "e": "setup"},
+    **{"v": "cluster", "i": "device", "f9": "sound", "e": "setup"},
     **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
     **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
     **{"f6": "deny", "f7": "add", "f8": "close_ups"},

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.laptop, pytest.mark.timeout(4 * 3600)]
 POWER_CUTS = 5
 AS_FIELDCAM = "sudo -u fieldcam -H"
 SAVE_CAPTURES = f"env -C {CLONE}/tests /opt/fieldcam/bin/python -m torture.until_power_cut"
-APP_IS_OPEN = "Blocks and spreadsheets"
+APP_IS_OPEN = "What next"
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -55,7 +55,7 @@ def wait_for_app(laptop: VirtualLaptop, screenshot_name: str) -> None:
 def check_screen_and_key(disk: Path, name: str) -> None:
     with VirtualLaptop(disk) as laptop:
         wait_for_app(laptop, name)
-        laptop.wait_for_text("Walk with a stereo camera", FOLDER / f"{name}.png")
+        laptop.wait_for_text("Size tagged clusters", FOLDER / f"{name}.png")
         laptop.press("n")
         laptop.wait_for_text("A block is one variety", FOLDER / f"{name}-after-key.png")
 

@@ -30,6 +30,15 @@ class BlockProgress:
     """Why the measurements cannot be read."""
     last_photos: date | None = None
     """The last visit that has photos, if any has."""
+    variety: str = ""
+    visits: int = 0
+    """The number of visits on which something was measured."""
+
+
+def list_block_names(data: Path) -> list[str]:
+    """Return the names of all blocks, the most recently used first, without any forecast."""
+    with open_read_only(data) as store:
+        return [block.label for block in store.list_recent_blocks()]
 
 
 def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
@@ -56,6 +65,8 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
                     advice,
                     route,
                     last_photos=last_photos,
+                    variety=block.variety,
+                    visits=len(days),
                 )
             )
     return tuple(progress)
@@ -67,7 +78,10 @@ def load_spreadsheet_progress(sheet: Spreadsheet, today: date) -> BlockProgress:
         table = read_spreadsheet(sheet)
     except InputError as error:
         return BlockProgress(sheet.name, problem=error.message)
+    days = table.observed.visits
+    last_visit = max(days, default=None)
+    advice = None
     with suppress(InputError):  # A single visit gives no forecast.
         advice = forecast_table(table, sheet, today).report.recommendation
-        return BlockProgress(sheet.name, advice.evidence.visits[1], sheet.sprayed_on, advice)
-    return BlockProgress(sheet.name, max(table.observed.visits, default=None), sheet.sprayed_on)
+        last_visit = advice.evidence.visits[1]
+    return BlockProgress(sheet.name, last_visit, sheet.sprayed_on, advice, visits=len(days))

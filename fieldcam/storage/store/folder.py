@@ -37,8 +37,6 @@ DATA_VARIABLE = "FIELDCAM_DATA"
 MARKER_NAME = "fieldcam-data.json"
 DATABASE_NAME = "fieldcam.db"
 """The default name. The marker can specify another."""
-NO_CAMERA_NAME = "no-camera"
-"""The file whose presence means that the folder's user last worked without a stereo camera."""
 LOG_NAME = "journal.jsonl"
 FOLDER_FORMAT = 3
 READABLE_FORMATS = 2, FOLDER_FORMAT
@@ -422,13 +420,3 @@ class DiskSpace:
             system.flush_file(descriptor)
         finally:
             os.close(descriptor)
-
-
-def remember_camera(data: Path, has_camera: bool) -> None:
-    """Record for the app's next start whether a data folder's user works with a stereo camera."""
-    marker = data / NO_CAMERA_NAME
-    with suppress(OSError, StorageError):  # On a full disk, the advice must still open.
-        if has_camera:
-            marker.unlink(missing_ok=True)
-        elif not marker.exists():
-            write_durably(marker, b"")

@@ -174,7 +174,6 @@ def _ask_for_length_mm() -> float:
 
 def _import(request: ImportRequest, as_json: bool) -> None:
     """Run an import, print its summary, and raise unless all that could go in did."""
-    from fieldcam.storage.store.folder import remember_camera
     from fieldcam.workflows.importing.requests import Outcome
 
     notice = load_verified_models(request.data).notice
@@ -183,7 +182,6 @@ def _import(request: ImportRequest, as_json: bool) -> None:
     report = _run_with_progress(request)
     if request.is_phone:
         notice = f"{PHONE_NOTICE} {notice}"
-        remember_camera(request.data, has_camera=False)
     for warning in report.warnings:
         narrate(f"Warning: {warning}")
     if request.replaces and not (report.withdrawals or report.held or report.warnings):

@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from datetime import date
+from functools import partial
 from pathlib import Path
 from typing import ClassVar
 
@@ -20,7 +21,6 @@ from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.queries.forecast import write_block_report
-from fieldcam.storage.store.folder import remember_camera
 from fieldcam.types import EntryId
 from fieldcam.ui.tui.appearance import Appearance, Switch
 from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE, BaseApp
@@ -78,9 +78,8 @@ CAMERA_ACTIONS = (
     "restart_analysis",
     "learn_key",
     "mute",
-    "start",
 )
-BLOCK_ACTIONS = ("end", "set_up", "command_palette")
+BLOCK_ACTIONS = ("end", "set_up", "start", "report")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
 LOOKING_TASKS = (Task.ADVICE, Task.ROUTE, Task.CHECK)
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
@@ -160,6 +159,7 @@ class FieldcamApp(BaseApp[None]):
         self.base_page: Page | None = None
         """The screen under all others during a walk."""
         self._is_closing_walk = False
+        self._has_asked_operator = False
         self._answers: dict[EntryId, Assumptions] = {}
         """The answers on the Growth screen by block. They may not hold for the next visit."""
         self.navigation_guard = NavigationGuard(self)
@@ -213,11 +213,12 @@ class FieldcamApp(BaseApp[None]):
     def _show_start(self) -> None:
         """Replace all screens with the Start screen. The walk, if any, must be closed."""
         assert self._start_options is not None and self._setup is not None
+        assert self.sync is not None
         self.walk = self.state = self.base_page = None
         self._setup.leave_block()
         self._use_camera(False)
         self._close_screens()
-        self.push_screen(StartScreen(self._start_options.data, self._start_options.today))
+        self.push_screen(StartScreen(self._start_options.data, self._setup.today, self.sync))
 
     def on_chosen(self, event: Chosen) -> None:
         """Leave the Start screen for the task that was chosen."""
@@ -227,12 +228,12 @@ class FieldcamApp(BaseApp[None]):
             self.exit()
             return
         try:
-            if event.task is Task.CAMERA:
-                self._setup.resume()
-            else:
-                self._setup.resume_operator()
-            if event.block is not None:
-                self._setup.choose_block(event.block)
+            self._setup.resume_operator()
+            if event.block is None:
+                submit = partial(self._create_block, event.task)
+                SetupDialogs(self, self._setup, self._setup.get_state(), submit).ask_new_block()
+                return
+            self._setup.choose_block(event.block)
             if event.day is not None:
                 self._setup.open_visit(event.day)
         except FieldcamError as error:
@@ -243,14 +244,26 @@ class FieldcamApp(BaseApp[None]):
         self.navigation_guard.reset()
         self._close_screens()
         if event.task is Task.SET_UP:
-            self._push_setup(Subject.BLOCK if event.block is None else None)
+            self._push_setup()
         else:
             self._open_block()
 
+    @work(thread=True, group="set-up")
+    def _create_block(self, task: Task, change: Callable[[], str]) -> None:
+        """Store the new block, and go on to the task that it was made for."""
+        assert self._setup is not None
+        outcome = apply_change(change, partial(self._create_block, task))
+        block = self._setup.get_state().block
+        if not isinstance(outcome, messages.Done) or block is None:
+            self._post_walk_message(outcome)
+            return
+        self._has_asked_operator = True  # The form has a field for the name.
+        if task is Task.SET_UP:
+            self.call_later(self._show_start)
+        else:
+            self.post_message(Chosen(task, block.label))
+
     def _use_camera(self, has_camera: bool) -> None:
-        """Work with or without the camera, also after the next start."""
-        assert self._start_options is not None
-        remember_camera(self._start_options.data, has_camera)
         if has_camera != self.has_camera:
             self.has_camera = has_camera
             self.equip(has_camera)
@@ -306,12 +319,15 @@ class FieldcamApp(BaseApp[None]):
             return action in SMALL_WINDOW_ACTIONS
         if action in ("route", "growth") and isinstance(screen, RouteScreen | GrowthScreen):
             return (action == "growth") is isinstance(screen, RouteScreen)
-        if action in BLOCK_ACTIONS:
-            return not any(isinstance(screen, StartScreen) for screen in self.screen_stack)
-        return self._offers(action) and (self.walk is not None or action not in WALK_ACTIONS)
+        return self._offers(action)
 
     def _offers(self, action: str) -> bool:
-        """Return whether an action exists with the present equipment."""
+        """Return whether an action exists with the present walk and equipment."""
+        if action in WALK_ACTIONS and self.walk is None:
+            return False
+        has_start_screen = any(isinstance(screen, StartScreen) for screen in self.screen_stack)
+        if action in BLOCK_ACTIONS and has_start_screen:
+            return False
         if action == "start" and self._start_options is None:
             return False
         if action == "sync":
@@ -523,7 +539,7 @@ class FieldcamApp(BaseApp[None]):
 
     def action_command_palette(self) -> None:
         """Open the command palette with a prompt that any font can display."""
-        if isinstance(self.screen, Page):
+        if isinstance(self.screen, FullScreen):
             self.push_screen(CommandPalette(placeholder="Search for commands"))
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
@@ -544,7 +560,9 @@ class FieldcamApp(BaseApp[None]):
         self._open_task_page()
         if self._setup is not None:
             self._walk_key = self._setup.walk_key
-            if self._setup.operator is None and self.opening_task not in LOOKING_TASKS:
+            is_known = self._setup.operator is not None or self._has_asked_operator
+            if not is_known and self.opening_task not in LOOKING_TASKS:
+                self._has_asked_operator = True
                 SetupDialogs(
                     self, self._setup, self._setup.get_state(), self._apply_change
                 ).ask_operator()

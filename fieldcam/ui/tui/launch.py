@@ -17,7 +17,6 @@ from fieldcam.errors import (
     StorageError,
 )
 from fieldcam.season.queries.calibration import LatestCalibration
-from fieldcam.storage.store.folder import remember_camera
 from fieldcam.storage.store.recovery import check_images, recover, run_startup_check
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
@@ -28,7 +27,7 @@ from fieldcam.ui.tui.dialogs.startup import (
     ask_to_recover,
 )
 from fieldcam.ui.tui.runner import run_app
-from fieldcam.ui.tui.start_options import StartOptions, expects_camera
+from fieldcam.ui.tui.start_options import StartOptions, is_camera_attached
 from fieldcam.ui.web.addresses import ListenAddress
 from fieldcam.vision.model_registry import Models
 from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig
@@ -73,7 +72,6 @@ def launch_app(
 def _run_on_folder(
     path: Path, models: Models | None, problems: Sequence[str], viewfinder: ListenAddress | None
 ) -> bool:
-    has_camera = expects_camera(path)
     with open_with_tables(path, DataKind.FIELD) as store, camera_log(path / "logs"):
         lines = [*problems, *run_startup_check(store)]
         setup = WalkSetup(store)
@@ -92,10 +90,9 @@ def _run_on_folder(
             return _start_walk(configure_camera(), store, setup, listener)
 
         start_calipers = partial(_start_walk, WalkConfig(_open_no_camera, analysis), store, setup)
-        start_options = StartOptions(path, start_calipers, has_camera)
-        if has_camera:
-            remember_camera(path, has_camera=True)
+        if is_camera_attached(path):
             setup.resume()
+        start_options = StartOptions(path, start_calipers, setup.block is not None)
         return run_app(
             start_camera,
             lines,

@@ -25,7 +25,7 @@ APP_COMMANDS = (
     ("Sound: on or off", "Tones and speech", "mute"),
     ("Restart the analysis", "Use this if the analysis has stopped", "restart_analysis"),
     ("Set up a remote shutter button", "Use your own button as the shutter", "learn_key"),
-    ("Work without a camera", "Calipers and spreadsheets", "start"),
+    ("Start", "End the walk, and see what is due", "start"),
 )
 """The name, description and action of the commands that every screen has."""
 

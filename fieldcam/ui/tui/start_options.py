@@ -1,4 +1,4 @@
-"""The data folder behind the Start screen, and whether its user works with a camera."""
+"""The data folder behind the Start screen, and whether a camera is attached."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -10,8 +10,7 @@ from textual.message import Message
 
 from fieldcam._util import system
 from fieldcam.camera.discovery import check_camera_present
-from fieldcam.errors import DeviceError, UnsupportedSystemError
-from fieldcam.storage.store.folder import LOG_NAME, NO_CAMERA_NAME, find_database
+from fieldcam.errors import FieldcamError
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Listener
 
@@ -37,7 +36,7 @@ class Chosen(Message):
 
     task: Task
     block: str | None = None
-    """The name of a stored block, if the task is about one."""
+    """The name of a stored block, or None to ask for a new one."""
     day: date | None = None
     """The visit to open, if it is not today's."""
 
@@ -50,21 +49,14 @@ class StartOptions:
     start_calipers: StartWalk
     opens_with_camera: bool = False
     """Whether the app skips the Start screen, and resumes the camera's walk."""
-    today: Callable[[], date] = date.today
 
 
-def expects_camera(data: Path) -> bool:
-    """Return whether a camera is attached, or was used the last time in this data folder.
-
-    Call this before the folder is opened, which would create it.
-    """
+def is_camera_attached(data: Path) -> bool:
+    """Return whether a stereo camera is attached, without opening it."""
     if not system.IS_LINUX:
         return False
-    is_new = not (find_database(data).exists() or (data / LOG_NAME).exists())
-    if not is_new and not (data / NO_CAMERA_NAME).exists():
-        return True
     try:
         check_camera_present(data)
-    except (DeviceError, UnsupportedSystemError):
+    except FieldcamError:  # The walk says what is wrong, also with camera.toml.
         return False
     return True

@@ -68,6 +68,7 @@ class SyncControl:
         self._announce = announce
         self.find_drives: Callable[[], Sequence[Drive]] = partial(find_drives, data)
         """Returns the drives to offer. It is called in a thread."""
+        self.unsynced = Unsynced(0, 0)
         self._dialog: SyncDialog | None = None
         """The dialog of the running sync, which the user may have closed."""
         self._thread: threading.Thread | None = None
@@ -78,7 +79,7 @@ class SyncControl:
 
     def start_counting(self) -> None:
         """Count now, and again whenever another screen or process may have changed the data."""
-        self._count()
+        self.count()
         self._app.set_interval(COUNT_EVERY_S, self.count_later)
         self._app.screen_change_signal.subscribe(self._app, lambda _: self.count_later())
 
@@ -86,17 +87,20 @@ class SyncControl:
         """Count once the data has stopped changing."""
         if self._count_timer is not None:
             self._count_timer.stop()
-        self._count_timer = self._app.set_timer(COUNT_DELAY_S, self._count)
+        self._count_timer = self._app.set_timer(COUNT_DELAY_S, self.count)
 
-    def _count(self) -> None:
-        def count() -> None:
+    def count(self) -> None:
+        """Count what is only on this laptop, in a thread."""
+
+        def load() -> None:
             # The walk and the Start screen report a folder that cannot be read.
             with suppress(FieldcamError, OSError), open_read_only(self._data) as store:
                 self._app.call_later(self._show_count, count_unsynced(store))
 
-        self._app.run_worker(count, group="sync count", thread=True)
+        self._app.run_worker(load, group="sync count", thread=True)
 
     def _show_count(self, unsynced: Unsynced) -> None:
+        self.unsynced = unsynced
         if self._dialog is None:
             self._show_label(f"{unsynced.label} to sync" if unsynced.label else "")
 
@@ -202,5 +206,6 @@ class SyncControl:
         else:
             self._announce(notice)
         self._dialog = None
-        self._count()
+        self._show_label("")
+        self.count()
         self._app.post_message(SyncEnded(result))

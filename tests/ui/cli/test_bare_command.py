@@ -34,6 +34,7 @@ from fieldcam.ui.tui.dialogs.startup import (
     RecoverPrompt,
 )
 from fieldcam.ui.tui.start_options import StartWalk
+from fieldcam.workflows.walk.setup import WalkSetup
 
 Capture = pytest.CaptureFixture[str]
 
@@ -85,6 +86,8 @@ def use_start_screen(monkeypatch: pytest.MonkeyPatch, *keys: str) -> list[list[s
         del options["viewfinder"]  # This is for the runner, not the app.
         app = FieldcamApp(start, lines=lines, **options)
         asyncio.run(use(app))
+        if app.walk is not None:
+            app.walk.close()
         return app.wants_demo
 
     monkeypatch.setattr("fieldcam.ui.tui.launch.run_app", run)
@@ -119,7 +122,7 @@ def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("keys", [("end", "enter"), ("q",)])
+@pytest.mark.parametrize("keys", [("d",), ("q",)])
 def test_without_camera_and_data_the_demo_is_offered(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, keys: tuple[str, ...]
 ) -> None:
@@ -132,29 +135,36 @@ def test_without_camera_and_data_the_demo_is_offered(
     titles = use_start_screen(monkeypatch, *keys)
     assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
     assert titles[0][0] == "Start"
-    assert demos == ([tmp_path / "data-demo"] if "enter" in keys else [])
+    assert demos == ([tmp_path / "data-demo"] if "d" in keys else [])
 
 
 @pytest.mark.integration
-def test_having_no_camera_is_remembered_until_one_is_attached(
+def test_the_app_opens_on_the_walk_only_with_a_camera_and_a_block(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    titles = use_start_screen(monkeypatch)
+    command = ["--data", str(tmp_path / "data")]
+    with monkeypatch.context() as patch:
+        patch.setattr("fieldcam.ui.tui.start_options.check_camera_present", lambda data: None)
+        titles = use_start_screen(patch)
+        assert main(command) == ExitCode.OK
+        with open_store(tmp_path / "data") as store:
+            setup = WalkSetup(store)
+            setup.sign_in("Ann")
+            setup.create_block("North")
+        assert main(command) == ExitCode.OK
+    assert [first for first, _ in titles] == ["Start", "Walk"]
+
+    titles = use_start_screen(monkeypatch, "w")
     for _ in range(2):
-        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    monkeypatch.setattr("fieldcam.ui.tui.start_options.check_camera_present", lambda data: None)
-    assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    assert [first for first, _ in titles] == ["Start", "Start", "Setup"]
+        assert main(command) == ExitCode.OK
+    assert titles == [["Start", "Walk"]] * 2
 
 
-@pytest.mark.integration
-def test_choice_of_the_camera_is_remembered(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_bad_camera_settings_do_not_keep_the_app_from_opening(
+    data: Path, opened: list[Sequence[str]]
 ) -> None:
-    titles = use_start_screen(monkeypatch, "c")
-    for _ in range(2):
-        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    assert titles == [["Start", "Setup"], ["Setup", "Setup"]]
+    (data / "camera.toml").write_text("this is no TOML")
+    assert main(["--data", str(data)]) == ExitCode.OK and opened
 
 
 def test_existing_data_is_resumed(data: Path, opened: list[Sequence[str]]) -> None:
@@ -392,13 +402,3 @@ def test_deleted_database_is_rebuilt_without_a_question(
     delete_database(data)
     assert main(["--data", str(data)]) == ExitCode.OK
     assert any(line.startswith("Records restored to the database") for line in opened[0])
-
-
-@pytest.mark.integration
-def test_escape_takes_back_the_choice_of_the_camera(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    titles = use_start_screen(monkeypatch, "c", "escape")
-    for _ in range(2):
-        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    assert titles == [["Start", "Start"]] * 2

@@ -21,13 +21,13 @@ from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.season.queries.progress import BlockProgress, load_stored_progress
 from fieldcam.season.queries.spreadsheets import load_spreadsheets
 from fieldcam.storage.spreadsheets.blank_sheet import HEADER_ROW
-from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store
-from fieldcam.types import DataKind
+from fieldcam.storage.sync.status import Unsynced
+from fieldcam.types import DataKind, Setting
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.text.start import format_due
+from fieldcam.ui.tui.text.start import Step, choose_step, find_due
 from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
@@ -63,12 +63,12 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     path = tmp_path / "Äpfel.xlsx"
 
     async def first_visit(grower: Grower) -> None:
-        await grower.press("Write a blank", "B")  # Caps Lock is on.
+        await grower.press("Calipers", "C", "end", "enter")  # Caps Lock is on.
         await grower.fill_in("Sampled trees", "5", "8")
         await grower.fill_in("File name", "Äpfel")
         await grower.see("Fill it in")
         measure(path, 0, FIRST if has_dates else None)
-        await grower.press("Open a spreadsheet", "o")
+        await grower.press("open a spreadsheet", "c", "down", "enter")
         await grower.fill_in("Which spreadsheet", f'"{path}"')
         if not has_dates:
             await grower.fill_in("sizes for 1 visit", "May 18, 2026")
@@ -77,14 +77,14 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
         await grower.see("Measure again between May 21 and 23.")
 
     async def second_visit(grower: Grower) -> None:
-        await grower.press("Äpfel.xlsx", "enter")
+        await grower.press("Äpfel.xlsx", "f")
         if not has_dates:
             await grower.fill_in("sizes for 2 visits", "5/18/2026, 5/22/2026")
         await grower.see("2026-05-22: 5 trees, 40 clusters, 200 sizes")
         await grower.fill_in("Last spray", "May 10")
         await grower.press("THIN AGAIN", "p")
         await grower.press("Wrote", "escape")
-        await grower.see("The crop is above the target")
+        await grower.see("Thin again")
 
     use(data, FIRST, first_visit)
     measure(path, 1, SECOND if has_dates else None)
@@ -104,10 +104,10 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     (tmp_path / "bad.csv").write_text(f"date,cluster,fruit,diameter\n{FIRST},1,1,big")
 
     async def script(grower: Grower) -> None:
-        await grower.press("Open a spreadsheet", "o")
+        await grower.press("open a spreadsheet", "c", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(tmp_path / "bad.csv"))
         await grower.press("'big' is not a diameter", "escape")
-        await grower.press("Open a spreadsheet", "o")
+        await grower.press("open a spreadsheet", "c", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(tmp_path / "two.csv"))
         await grower.press("several blocks", "down", "enter")
         await grower.fill_in("Bloom per tree", "", "", "")
@@ -130,12 +130,12 @@ def test_question_about_the_data_is_asked_once_until_the_file_changes(
     )
 
     async def script(grower: Grower) -> None:
-        await grower.press("Open a spreadsheet", "o")
+        await grower.press("open a spreadsheet", "c", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(path))
         await grower.fill_in("Bloom per tree", "100", "140", "2026-05-01")
         await grower.press("Esc  Back", "enter")
         await grower.press("THIN AGAIN", "escape")
-        await grower.see("The crop is above the target")
+        await grower.see("Thin again")
 
     use(data, SECOND, script)
     (sheet,) = load_spreadsheets(data)
@@ -152,10 +152,8 @@ def test_dragged_file_name_is_understood(tmp_path: Path) -> None:
 
 def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
     async def walk(grower: Grower) -> None:
-        await grower.press("Set up a block", "n")
-        await grower.fill_in("Season (year)", "Hollow", "", "Gala", "2026")
-        await grower.press("Created block", "escape")
-        await grower.fill_in("Who is the operator", "Ann")
+        await grower.press("WELCOME", "c", "enter")
+        await grower.fill_in("Variety", "Hollow", "Gala", "", "", "Ann")
         await grower.press("Type a tag number", "7", "enter")
         await grower.press("diameter of fruitlet 1", *"8.2", "enter")
         await grower.press("diameter of fruitlet 2", "enter")
@@ -165,16 +163,17 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
         await grower.press("Type a tag number", "g")
         await grower.press("NO FORECAST", "escape")
         await grower.press("Type a tag number", "escape")
-        await grower.press("Measure again between", "enter")
-        await grower.press("See the advice", "down", "enter")
+        await grower.press("Measure again between", "f")
         await grower.press("NO FORECAST", "escape")
-        await grower.press("Measure again between", "enter")
-        await grower.press("Measure today", "enter")
+        await grower.press("Measure again between", "up", "up", "enter")
+        await grower.press("Type caliper sizes", "down", "enter")
         await grower.see("Type a tag number")
 
     today = date.today()
     use(data, today, walk)
-    assert load_stored_progress(data) == (BlockProgress("Hollow", today, route=(("1", 7),)),)
+    assert load_stored_progress(data) == (
+        BlockProgress("Hollow", today, route=(("1", 7),), variety="Gala", visits=1),
+    )
 
 
 def test_camera_is_refused_on_a_system_without_the_drivers(
@@ -184,7 +183,7 @@ def test_camera_is_refused_on_a_system_without_the_drivers(
         async with app.run_test(size=SMALL) as pilot:
             await settled(pilot)
             monkeypatch.setattr(system, "IS_LINUX", False)
-            await pilot.press("c")
+            await pilot.press("w")
             await settled(pilot)
             assert "needs a Linux laptop" in text_of(app) and not app.has_camera
 
@@ -193,27 +192,30 @@ def test_camera_is_refused_on_a_system_without_the_drivers(
 
 
 @pytest.mark.skipif(not system.IS_LINUX, reason="only Linux has the camera drivers")
-def test_one_app_goes_from_the_start_screen_to_the_camera_and_back(data: Path) -> None:
+def test_one_form_leads_to_the_walk_and_escape_leads_back(data: Path) -> None:
     async def run(app: FieldcamApp) -> None:
         async with app.run_test(size=SMALL) as pilot:
             await settled(pilot)
-            await pilot.press("c")
+            await pilot.press("w")
             await settled(pilot)
-            assert isinstance(app.base_page, WalkScreen)
-            assert not (data / NO_CAMERA_NAME).exists()
-            commands = {each.title: each for each in app.get_system_commands(app.screen)}
-            commands["Work without a camera"].callback()
+            await pilot.press(*"Hollow", "enter", "enter", *"7", "enter")
+            assert app.screen.query("Input.-wrong")  # Nobody has only seven clusters on a tree.
+            await pilot.press("0", "enter", *"110", "enter", "enter")
+            while "NO CAMERA" not in text_of(app):
+                await asyncio.sleep(0.05)
+            assert isinstance(app.screen, WalkScreen)
+            await pilot.press("escape")
             await settled(pilot)
             assert (app.screen.TITLE, app.walk) == ("Start", None)
-            assert (data / NO_CAMERA_NAME).exists()
 
-    with open_store(data, DataKind.FIELD) as store:
-        WalkSetup(store).create_block("Hollow")
     equipped: list[bool] = []
     with open_app(data, date.today()) as app:
         app.equip = equipped.append
         asyncio.run(run(app))
     assert equipped == [False, True, False]
+    with open_store(data) as store:
+        settings = store.choose_season("Hollow").get_settings()
+    assert settings == {Setting.BLOOM_CLUSTERS_PER_TREE: 70, Setting.TARGET_FRUIT_PER_TREE: 110}
 
 
 @pytest.mark.parametrize(
@@ -229,9 +231,24 @@ def test_one_app_goes_from_the_start_screen_to_the_camera_and_back(data: Path) -
 def test_next_visit_follows_the_last_one_and_the_spray(
     sprayed_on: date | None, days_later: int, expected: str
 ) -> None:
-    assert (
-        format_due(BlockProgress("A", FIRST, sprayed_on), FIRST + timedelta(days_later)) == expected
-    )
+    due = find_due(BlockProgress("A", FIRST, sprayed_on), FIRST + timedelta(days_later))
+    assert due.text == expected
+
+
+@pytest.mark.parametrize(
+    ("last_photos", "days_later", "unsynced", "step"),
+    [
+        (FIRST, 4, Unsynced(9, 20), Step.SYNC),
+        (FIRST, 4, Unsynced(0, 20), Step.WALK),
+        (None, 4, Unsynced(0, 0), Step.CALIPERS),
+        (None, 1, Unsynced(0, 20), Step.SYNC),
+    ],
+)
+def test_start_selects_what_is_due(
+    last_photos: date | None, days_later: int, unsynced: Unsynced, step: Step
+) -> None:
+    blocks = [BlockProgress("A", FIRST, last_photos=last_photos)]
+    assert choose_step(blocks, unsynced, FIRST + timedelta(days_later))[1] is step
 
 
 @pytest.mark.parametrize("text", ["2026-05-19", "5/19/2026", "19.5.26", "May 19", "19 Mai 2026"])
@@ -302,7 +319,7 @@ def test_unread_text_is_explained_and_confirmed_once(data: Path, tmp_path: Path)
     (path := tmp_path / "gala.csv").write_text("\n".join(lines))
 
     async def script(grower: Grower) -> None:
-        await grower.press("Open a spreadsheet", "o")
+        await grower.press("open a spreadsheet", "c", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(path))
         await grower.fill_in("Bloom per tree", "70", "50", "")
         await grower.press("What was not understood", "enter")

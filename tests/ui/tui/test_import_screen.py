@@ -23,7 +23,7 @@ TODAY = date(2026, 5, 25)
 @pytest.mark.integration
 def test_clips_lead_to_the_route_and_the_advice(phone_season: PhoneSeason, tmp_path: Path) -> None:
     async def script(grower: Grower) -> None:
-        await grower.see("START")
+        await grower.see("What next")
         grower.drop(phone_season.clips[1])
         await grower.press("Which block", "enter")
         await grower.fill_in("Day (optional)", "")
@@ -70,8 +70,7 @@ def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
     phone_season: PhoneSeason, tmp_path: Path
 ) -> None:
     async def script(grower: Grower) -> None:
-        await grower.press("season is over", "enter")
-        await grower.press("See the advice", "down", "enter")
+        await grower.press("season is over", "f")
         await grower.press("no bloom count", "o")
         await grower.press("ALL DONE", "e")
         await grower.see("Bloom clusters per tree")

@@ -101,9 +101,9 @@ def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
         await driven.type("Ana")
         assert "Ana is signed in." in driven.text
         await choose(driven, Subject.BLOCK)
-        for text in ("North", "Home", "Gala", "2026"):
+        for text in ("North", "Gala", "", ""):
             await driven.type(text)
-        assert "season Home, Gala, 2026" in words(driven)
+        assert "season Gala, 2026" in words(driven)
         await driven.press("escape")
         assert isinstance(driven.app.screen, WalkScreen)
 
@@ -386,9 +386,9 @@ def test_existing_trees_are_reported_while_prompt_is_open(north: WalkSetup) -> N
         assert "The block has 12 sampled trees." in driven.text and "How many" not in driven.text
         await choose(driven, Subject.BLOCK)
         await driven.press("end", "enter")
-        for text in ("North", "", "", "2026"):
+        for text in ("North", "", "", ""):
             await driven.type(text)
-        assert "Block North already exists" in driven.text and "Season" in driven.text
+        assert "Block North already exists" in driven.text and "Variety" in driven.text
 
     drive(SMALL, script, setup=north)
 

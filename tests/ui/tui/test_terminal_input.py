@@ -40,6 +40,8 @@ def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> N
 
     with Terminal(run) as terminal:
         terminal.press("é")
+        terminal.wait_for("South")
+        terminal.press("w")
         terminal.wait_for("Who is the operator")
         terminal.press("\x1b[?62;4;22cAnn\r")
         terminal.wait_for("Tag 31")

@@ -298,9 +298,9 @@ def test_each_cue_sounds_once_unless_muted(tmp_path: Path) -> None:
         for guide in (Guide.CLOSER, Guide.CLOSER, Guide.HOLD, Guide.MOVE):
             await driven.send(live_frame(guide))
         await driven.send(Saved(SAVED, 12, 9.0), left, live_frame(Guide.MOVE), left)
-        await driven.press("s")
+        await driven.press("f9")
         await driven.send(Saved(SAVED, 12, 9.0), asking)
-        await driven.press("s")
+        await driven.press("f9")
         await driven.send(done, done)
 
     assert drive(SMALL, script).sound.played == [Tune.CLOSER, Tune.PHOTO, Tune.LEFT, Tune.DONE]
@@ -325,7 +325,7 @@ def test_switches_are_remembered() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM, Saved(SAVED, 12, 9.0))
         found.append((driven.walk.preview, driven.app.theme, bool(driven.sound.played)))
-        await driven.press("a", "d", "s")
+        await driven.press("a", "d", "f9")
         assert driven.walk.preview == ("automatic" if len(found) == 2 else "manual")
 
     for _ in range(3):

@@ -20,7 +20,6 @@ from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import BlockCreated, Calipered, SettingChanged
-from fieldcam.storage.store.folder import NO_CAMERA_NAME
 from fieldcam.storage.store.store import open_store
 from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
@@ -57,10 +56,6 @@ def test_left_halves_of_the_demo_give_its_true_growth(
     forecast = json.loads(out)
     assert (forecast["measured_by"], forecast["persist"], forecast["abscise"]) == ("phone", 3, 1)
     assert "experimental" in forecast["notes"][0]
-
-
-def test_app_next_opens_without_a_camera(phone_season: PhoneSeason) -> None:
-    assert (phone_season.data / NO_CAMERA_NAME).exists()
 
 
 def test_location_is_stored_nowhere(phone_season: PhoneSeason) -> None:

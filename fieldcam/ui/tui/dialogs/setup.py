@@ -12,6 +12,7 @@ from fieldcam.errors import FieldcamError, InputError
 from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.types import TAG_SIZE_MM, Setting
+from fieldcam.types.plausibility import format_setting_warning
 from fieldcam.types.trunks import check_load, parse_girth_mm
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
@@ -63,6 +64,14 @@ def apply_change(change: Change, submit: Callable[[Change], object]) -> messages
         return messages.StorageFailed(error)
 
 
+def _parse_plausible(setting: Setting, text: str) -> float | None:
+    """Parse an optional setting, raising InputError if it is one that needs approval."""
+    value = answers.parse_positive(text) if text.strip() else None
+    if warning := format_setting_warning(setting, value):
+        raise InputError(warning, "If it is right, leave it empty and enter it later in Setup.")
+    return value
+
+
 @dataclass(frozen=True, slots=True)
 class SetupDialogs:
     """The setup dialogs. `submit` receives the change that the operator enters."""
@@ -111,17 +120,20 @@ class SetupDialogs:
         def choose_known(index: int) -> None:
             self.submit(partial(self.setup.choose_block, known[index]))
 
-        def ask_new() -> None:
-            season = Field("Season (year)", str(max(self.state.day, EARLIEST_DAY).year))
-            name = Field("Name", check=partial(answers.parse_name, what="The block"))
-            fields = [name, Field("Orchard"), Field("Variety"), season]
-            self._ask_form(
-                "A block is one variety in one orchard in one season.",
-                fields,
-                self._make_block_change,
-            )
+        self._ask_choice("Which block?", known, "New block", choose_known, self.ask_new_block)
 
-        self._ask_choice("Which block?", known, "New block", choose_known, ask_new)
+    def ask_new_block(self) -> None:
+        """Ask for all that a new block's forecast needs, and for an unknown operator."""
+        fields = [
+            Field("Name", check=partial(answers.parse_name, what="The block")),
+            Field("Variety"),
+            Field(Subject.BLOOM, check=partial(_parse_plausible, BLOOM)),
+            Field(Subject.TARGET, check=partial(_parse_plausible, TARGET)),
+        ]
+        if self.state.operator is None:
+            fields.append(Field("Your name"))
+        question = "A block is one variety in one orchard in one season. Only its name is required."
+        self._ask_form(question, fields, self._make_block_change)
 
     def ask_details(self) -> None:
         """Ask for the block's orchard, variety and season."""
@@ -250,27 +262,34 @@ class SetupDialogs:
         )
         self.app.push_screen(FileDialog(question, change, TABLE_SUFFIXES), self._submit_answer)
 
-    def _make_block_change(self, name: str, orchard: str, variety: str, season: str) -> Change:
+    def _make_block_change(
+        self, name: str, variety: str, bloom: str, target: str, operator: str = ""
+    ) -> Change:
         """Validate the new-block form and return a function that creates the block."""
-        named = answers.parse_name(name, "The block")
-        details = self._parse_details(orchard, variety, season)
-        check_new_block(named, self.state.blocks)
-        return partial(self.setup.create_block, named, *details)
+        name = answers.parse_name(name, "The block")
+        check_new_block(name, self.state.blocks)
+        operator = operator.strip() and answers.parse_name(operator, "The operator")
+        settings = {BLOOM: _parse_plausible(BLOOM, bloom), TARGET: _parse_plausible(TARGET, target)}
+        season = max(self.state.day, EARLIEST_DAY).year
+
+        def create() -> str:
+            if operator:
+                self.setup.sign_in(operator)
+            message = self.setup.create_block(name, "", answers.parse_text(variety), season)
+            for setting, value in settings.items():
+                if value is not None:
+                    self.setup.set_setting(setting, value)
+            return message
+
+        return create
 
     def _make_details_change(self, orchard: str, variety: str, season: str, reason: str) -> Change:
-        details = self._parse_details(orchard, variety, season)
-        return partial(self.setup.correct_block, *details, answers.parse_text(reason))
+        orchard, variety, reason = map(answers.parse_text, (orchard, variety, reason))
+        year = answers.parse_count(season, *SEASON_RANGE)
+        return partial(self.setup.correct_block, orchard, variety, year, reason)
 
     def _parse_day(self, text: str) -> date:
         return answers.parse_day(text, self.state.day)
-
-    def _parse_details(self, orchard: str, variety: str, season: str) -> tuple[str, str, int]:
-        """Parse form texts into (orchard, variety, season year), or raise InputError."""
-        return (
-            answers.parse_text(orchard),
-            answers.parse_text(variety),
-            answers.parse_count(season, *SEASON_RANGE),
-        )
 
     def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
         found = answers.parse_name(product, "The product")

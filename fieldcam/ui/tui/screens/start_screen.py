@@ -2,24 +2,24 @@
 
 import asyncio
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
 from functools import partial
 from pathlib import Path
 from typing import ClassVar
 
-from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.widgets import OptionList
+from textual.events import Resize
 
 from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.errors import InputError
 from fieldcam.season.queries.progress import (
     BlockProgress,
+    list_block_names,
     load_spreadsheet_progress,
     load_stored_progress,
 )
@@ -29,18 +29,26 @@ from fieldcam.ui.tui.base_app import Dropped
 from fieldcam.ui.tui.dialogs import phone
 from fieldcam.ui.tui.dialogs import spreadsheets as dialogs
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, NoticeDialog
+from fieldcam.ui.tui.keys import MENU_BINDING
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.import_screen import ImportScreen
 from fieldcam.ui.tui.screens.spreadsheet_screen import SpreadsheetScreen
 from fieldcam.ui.tui.start_options import Chosen, Task
+from fieldcam.ui.tui.sync_control import SyncControl
 from fieldcam.ui.tui.text.notices import Notice
-from fieldcam.ui.tui.text.start import format_due
+from fieldcam.ui.tui.text.start import STEP_TEXTS, Step, choose_step, format_block_rows
 from fieldcam.ui.tui.text.walk import Band
-from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, titled
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, titled
+from fieldcam.workflows.syncing import Drive
 
 MAX_SPREADSHEETS = 20
-HINT = "Choose with the arrow keys and press Enter."
-WELCOME = "Film your clusters on two visits, or fill in a blank spreadsheet. Then open it here."
+STEP_TEXT_CHARS = 60
+TABLE_FRAME_CHARS = 11
+"""The border, the scroll bar and the padding of four columns."""
+NO_FORECAST = "A forecast needs two visits. Walk a block, or open a spreadsheet with C."
+DRIVES_EVERY_S = 3.0
+Choices = Mapping[str, Callable[[], object]]
+"""The lines of a dialog, and what each does."""
 LINUX_ONLY = (
     "Taking photos needs a Linux laptop. This computer can still measure saved photos, collect"
     " the laptops' data, and forecast from caliper sizes."
@@ -48,97 +56,221 @@ LINUX_ONLY = (
 
 
 class StartScreen(FullScreen):
-    """The recent blocks and spreadsheets with what is due in each, and ways to add more."""
+    """The recent blocks and spreadsheets with what is due in each, and what to do next."""
 
     TITLE = "Start"
-    about = "The start screen shows what is due next in each block."
+    about = "The band and the selected row say what is due. Select a block to see or change it."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("o", "open", "Open", tooltip="Open a spreadsheet"),
-        Binding("b", "blank", "Blank", tooltip="Write a blank spreadsheet"),
-        Binding("v", "videos", "Videos", tooltip="Measure a phone's videos"),
-        Binding("n", "new_block", "New block", tooltip="Set up a block to measure here"),
-        Binding("c", "camera", "Camera", tooltip="Walk with a stereo camera"),
-        Binding("d", "app.switch_theme", "Theme", show=False, tooltip="Day or night colors"),
+        Binding("enter", "choose", "Choose", tooltip="Choose the selected row"),
+        Binding("up", "move(-1)", "Up", show=False),
+        Binding("down", "move(1)", "Down", show=False),
+        *(Binding(step[0].lower(), step.lower(), step, show=False, tooltip=step) for step in Step),
+        Binding("n", "new_block", "New block", tooltip="New block"),
+        MENU_BINDING,
         Binding("q", "app.quit", "Quit", tooltip="Quit"),
     ]
 
-    def __init__(self, data: Path, today: Callable[[], date]) -> None:
+    def __init__(self, data: Path, today: Callable[[], date], sync: SyncControl) -> None:
         super().__init__()
         self._data = data
         self._today = today
+        self._sync = sync
         self._blocks: Sequence[BlockProgress] = ()
-        self._actions: list[Callable[[], object]] = []
-        """What each line of the list does."""
+        self._sheets: Sequence[tuple[BlockProgress, Spreadsheet]] = ()
+        self._loaded = asyncio.Event()
+        self._selected = 0
+        """The index among the steps, or for a block a negative one, counted from the last."""
+        self._has_moved = False
+        """Whether the user has selected a row, which then stays selected."""
 
     def body(self) -> ComposeResult:
-        """Yield the list and a line for messages."""
+        """Yield the band, the two lists and a line for messages."""
         yield BandPanel()
-        yield titled(OptionList(id="choices", markup=False), "Blocks and spreadsheets")
+        for name, title in (("blocks", "Blocks"), ("steps", "What next")):
+            table = Table(name)
+            table.show_header = False
+            yield titled(table, title)
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
-        """Start loading the list."""
+        """Show the steps, and start loading the blocks."""
+        self._show_steps(())
+        self._find_drives()
+        self.set_interval(DRIVES_EVERY_S, self._find_drives)
         self._reload()
+
+    def on_resize(self, event: Resize) -> None:
+        """Wrap the blocks' advice to the new width."""
+        self._show_due()
+
+    def show_sync(self, label: str) -> None:
+        """Show what is left to sync, in the top bar and perhaps in the band."""
+        super().show_sync(label)
+        self._show_due()
+
+    @property
+    def _listed(self) -> list[BlockProgress]:
+        """The stored blocks, and then the spreadsheets."""
+        return [*self._blocks, *(progress for progress, _ in self._sheets)]
+
+    def _find_drives(self) -> None:
+        if self.is_active:
+            self.load_in_background(self._sync.find_drives, self._show_steps, "drives")
+
+    def _show_steps(self, drives: Sequence[Drive]) -> None:
+        remote = f"the drive {drives[0].name}" if drives else "a drive or an office"
+        rows = []
+        for step, text in STEP_TEXTS.items():
+            description = text.format(remote=remote).ljust(STEP_TEXT_CHARS)
+            rows.append([(step[0], "bold $primary"), (step, "bold"), (description, "$secondary")])
+        self.query_one("#steps", Table).fill("<<<", rows)
 
     @work(exclusive=True, group="seasons")
     async def _reload(self) -> None:
+        """Load what is due in each block and spreadsheet."""
         today = self._today()
-        seasons: list[tuple[BlockProgress, Callable[[], object]]] = []
+        self._loaded.clear()
         self.show_bar("", today, False, shutil.disk_usage(self._data).free)
         self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", "Checking what is due."))
+        self._sync.count()
         try:
+            self._blocks = await asyncio.to_thread(load_stored_progress, self._data)
             # A file that was moved or is on an unplugged drive keeps its answers, but is hidden.
             sheets = [sheet for sheet in load_spreadsheets(self._data) if Path(sheet.path).exists()]
-            for sheet in sheets[:MAX_SPREADSHEETS]:
-                season = await asyncio.to_thread(load_spreadsheet_progress, sheet, today)
-                seasons.append((season, partial(self._open, sheet)))
-            self._blocks = await asyncio.to_thread(load_stored_progress, self._data)
+            self._sheets = [
+                (await asyncio.to_thread(load_spreadsheet_progress, sheet, today), sheet)
+                for sheet in sheets[:MAX_SPREADSHEETS]
+            ]
         except Exception as error:  # The other choices still work.
             self.call_later(self.show_notice, Notice(str(as_fieldcam_error(error)), bad=True))
-        seasons += [(progress, partial(self._choose_task, progress)) for progress in self._blocks]
-        self.call_later(self._show_seasons, seasons, today)  # A closing screen drops this call.
+        self._loaded.set()
+        self.call_later(self._show_due)  # A closing screen drops this call.
 
-    def _show_seasons(
-        self, seasons: Sequence[tuple[BlockProgress, Callable[[], object]]], today: date
-    ) -> None:
-        lines = [
-            (
-                Text(progress.name, "bold").append(
-                    f"\n    {format_due(progress, today)}", "not bold"
-                ),
-                act,
-            )
-            for progress, act in seasons
-        ]
-        others: list[tuple[Text, Callable[[], object]]] = [
-            (Text("Open a spreadsheet of measurements"), self.action_open),
-            (Text("Write a blank spreadsheet"), self.action_blank),
-            (Text("Set up a block, to type or send sizes in the orchard"), self.action_new_block),
-            (Text("Measure a phone's videos (experimental)"), self.action_videos),
-            (Text("Walk with a stereo camera"), self.action_camera),
-        ]
-        if not lines:
-            demo = partial(self.post_message, Chosen(Task.DEMO))
-            others.append((Text("Play the demo, a rendered walk with data of its own"), demo))
-        self._actions = [action for _, action in (*lines, *others)]
-        choices = self.query_one(OptionList).clear_options()
-        choices.add_options(line for line, _ in lines)
-        if lines:
-            choices.add_option(None)  # This draws a separator.
-        choices.add_options([line for line, _ in others])
-        choices.highlighted = 0
-        band = (
-            Band(Tone.PLAIN, "○ START", HINT) if lines else Band(Tone.PLAIN, "○ WELCOME", WELCOME)
-        )
+    def _show_due(self) -> None:
+        """Show the blocks and the band, and select the row that is due."""
+        if not (self._loaded.is_set() and self.children):
+            return
+        today = self._today()
+        table = self.query_one("#blocks", Table)
+        rows = format_block_rows(self._listed, today, self.size.width - TABLE_FRAME_CHARS)
+        table.display = bool(rows)
+        table.cell_size = 0, max((row[-1][0].count("\n") + 1 for row in rows), default=1)
+        table.fill("<<<<", rows)
+        band, step = choose_step(self._listed, self._sync.unsynced, today)
         self.query_one(BandPanel).show(band)
+        if not self._has_moved:
+            self._selected = list(Step).index(step)
+        self._show_selection()
 
-    def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
-        """Do what the chosen line says."""
-        self._actions[event.option_index]()
+    def _show_selection(self) -> None:
+        is_block = self._selected < 0
+        block_row = len(self._listed) + self._selected
+        self.query_one("#blocks", Table).select(block_row if is_block else None)
+        self.query_one("#steps", Table).select(None if is_block else self._selected)
 
-    def action_open(self) -> None:
-        """Ask for a spreadsheet and show its advice."""
-        self._open(None)
+    def action_move(self, by: int) -> None:
+        """Select the previous or next row of either list."""
+        self._has_moved = True
+        self._selected = min(max(self._selected + by, -len(self._listed)), len(Step) - 1)
+        self._show_selection()
+
+    async def on_table_clicked(self, event: Table.Clicked) -> None:
+        """Choose the row that was clicked."""
+        row = event.row - len(self._listed) if event.table.id == "blocks" else event.row
+        self.action_move(row - self._selected)
+        await self.action_choose()
+
+    async def action_choose(self) -> None:
+        """Do what the selected row says."""
+        if self._selected >= 0:
+            await self.run_action(list(Step)[self._selected].lower())
+        elif self._selected >= -len(self._sheets):
+            self._open(self._sheets[self._selected][1])
+        else:
+            self._offer_tasks(self._listed[self._selected])
+
+    def _offer(self, question: str, choices: Choices) -> None:
+        """Ask for one of the choices and do it. A single one needs no question."""
+        actions = list(choices.values())
+
+        def choose(index: int | None) -> None:
+            if index is not None:
+                actions[index]()
+
+        if len(actions) == 1:
+            choose(0)
+        else:
+            self.app.push_screen(ChoiceDialog(question, list(choices)), choose)
+
+    def _leave(self, task: Task, block: str | None = None, day: date | None = None) -> None:
+        """Leave for a task, unless it needs the camera's drivers and this system lacks them."""
+        if task is Task.CAMERA and not system.IS_LINUX:
+            self.app.push_screen(NoticeDialog([LINUX_ONLY]))
+        else:
+            self.post_message(Chosen(task, block, day))
+
+    def _offer_tasks(self, block: BlockProgress) -> None:
+        def to_task(task: Task, day: date | None = None) -> Callable[[], None]:
+            return partial(self._leave, task, block.name, day)
+
+        choices = {
+            "Walk with the camera": to_task(Task.CAMERA),
+            "Type caliper sizes": to_task(Task.MEASURE),
+            "See the forecast": to_task(Task.ADVICE, block.last_visit),
+            "Change the bloom count, target or sprays": to_task(Task.SET_UP),
+        }
+        if block.last_photos is not None:
+            choices["Check the clusters' photos"] = to_task(Task.ROUTE, block.last_photos)
+        self._offer(block.name, choices)
+
+    def _measure(self, task: Task) -> None:
+        """Leave to measure a block, which is a new one if there is none yet."""
+
+        def ask(names: Sequence[str]) -> None:
+            choices = {name: partial(self._leave, task, name) for name in names}
+            self._offer("Which block?", choices or {"A new block": partial(self._leave, task)})
+
+        # A walk must not wait for the forecasts of the list.
+        self.load_in_background(partial(list_block_names, self._data), ask, "choice")
+
+    def action_walk(self) -> None:
+        """Leave for the camera's walk."""
+        self._measure(Task.CAMERA)
+
+    def action_sync(self) -> None:
+        """Ask where to sync to."""
+        self._sync.offer()
+
+    @work(exclusive=True, group="choice")
+    async def action_forecast(self) -> None:
+        """Show the forecast of a block or spreadsheet that has been measured."""
+        await self._loaded.wait()
+        choices: dict[str, Callable[[], object]] = {}
+        for block in self._blocks:
+            if block.last_visit is not None:
+                choices[block.name] = partial(
+                    self._leave, Task.ADVICE, block.name, block.last_visit
+                )
+        for progress, sheet in self._sheets:
+            name = sheet.path if progress.name in choices else progress.name
+            choices[name] = partial(self._open, sheet)
+        if choices:
+            self._offer("Which block?", choices)
+        else:
+            self.show_notice(Notice(NO_FORECAST, bad=True))
+
+    def action_calipers(self) -> None:
+        """Offer the ways to enter caliper sizes."""
+        choices: Choices = {
+            "Type or send sizes in the orchard": partial(self._measure, Task.MEASURE),
+            "Open a spreadsheet": partial(self._open, None),
+            "Write a blank spreadsheet": self._write_blank,
+        }
+        self._offer("How do you record the sizes?", choices)
+
+    def action_demo(self) -> None:
+        """Leave for the demo."""
+        self._leave(Task.DEMO)
 
     def on_dropped(self, event: Dropped) -> None:
         """Import the videos, or open the spreadsheet, that was dropped on the window."""
@@ -160,40 +292,21 @@ class StartScreen(FullScreen):
         today = self._today()
         if not (videos := videos or await phone.ask_for_videos(app)):
             return
+        await self._loaded.wait()
         names = [progress.name for progress in self._blocks]
         if request := await phone.ask_for_block(app, videos, self._data, names, today):
             await app.push_screen_wait(ImportScreen(request, today))
             self._reload()
 
     def action_new_block(self) -> None:
-        """Leave for the Setup screen."""
-        self.post_message(Chosen(Task.SET_UP))
-
-    def action_camera(self) -> None:
-        """Leave for the camera's walk, on a system that has the drivers."""
-        if system.IS_LINUX:
-            self.post_message(Chosen(Task.CAMERA))
-        else:
-            self.app.push_screen(NoticeDialog([LINUX_ONLY]))
+        """Ask for a new block."""
+        self._leave(Task.SET_UP)
 
     @work
-    async def action_blank(self) -> None:
-        """Write a blank spreadsheet."""
+    async def _write_blank(self) -> None:
+        await self._loaded.wait()
         if (path := await dialogs.write_blank(self.app, self._blocks)) is not None:
             self.show_notice(Notice(f"Wrote {path}. Fill it in, and then open it here."))
-
-    @work
-    async def _choose_task(self, block: BlockProgress) -> None:
-        tasks = {
-            "Measure today": Chosen(Task.MEASURE, block.name),
-            "See the advice": Chosen(Task.ADVICE, block.name, block.last_visit),
-            "Change the bloom count, target or sprays": Chosen(Task.SET_UP, block.name),
-        }
-        if block.last_photos is not None:
-            tasks["Check the clusters' photos"] = Chosen(Task.ROUTE, block.name, block.last_photos)
-        index = await self.app.push_screen_wait(ChoiceDialog(block.name, list(tasks)))
-        if index is not None:
-            self.post_message(list(tasks.values())[index])
 
     @work(exclusive=True, group="open")
     async def _open(self, sheet: Spreadsheet | None) -> None:

@@ -316,8 +316,11 @@ class WalkScreen(RoutePage, CheckingPage):
         self.redraw()
 
     def action_back(self) -> None:
-        """Close the check's open step, or else put the check away."""
-        if self.check_view is not None and not self.go_back():
+        """Close the check's open step, put the check away, or else leave unless a loop is on."""
+        if self.check_view is None:
+            if self.view is None or self.view.is_camera_failing or not self.view.awaits_views:
+                self.call_later(self.run_action, "app.start")
+        elif not self.go_back():
             self._wants_check = False
             self.redraw()
 

@@ -1,43 +1,132 @@
-"""The text of the start screen."""
+"""The text of the Start screen: what is due in each block, and what comes first."""
 
+from collections.abc import Sequence
 from datetime import date
+from enum import StrEnum
+from textwrap import fill
+from typing import NamedTuple
 
+from rich.cells import cell_len, set_cell_size
+
+from fieldcam._util.text import format_count
 from fieldcam.growth.recommendation import RecommendationCode, plan_next_visit
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.report.growth_text import format_condition
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.progress import BlockProgress
+from fieldcam.storage.sync.status import Unsynced
+from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.tui.text.walk import Band
 
 _NEEDS_ANSWER = (WarningCode.NO_BLOOM_COUNT, WarningCode.NO_TARGET, WarningCode.OPEN_QUESTION)
+WELCOME = "Press W to size tagged clusters, or D to watch the demo."
 
 
-def format_due(season: BlockProgress, today: date) -> str:
-    """Return the one thing that is due next in a block."""
-    advice = season.advice
-    last = season.last_visit
-    if season.problem:
-        return "It can't be read. Open it to see why."
+class Step(StrEnum):
+    """A row of the Start screen. Its key is its first letter."""
+
+    WALK = "Walk"
+    SYNC = "Sync"
+    FORECAST = "Forecast"
+    CALIPERS = "Calipers"
+    VIDEOS = "Videos"
+    DEMO = "Demo"
+
+
+STEP_TEXTS = {
+    Step.WALK: "Size tagged clusters with the stereo camera",
+    Step.SYNC: "Copy photos and records to {remote}",
+    Step.FORECAST: "See whether to thin again",
+    Step.CALIPERS: "Type sizes, or open a spreadsheet",
+    Step.VIDEOS: "Measure a phone's videos (experimental)",
+    Step.DEMO: "Watch a recorded walk",
+}
+
+
+class Due(NamedTuple):
+    """What comes next in a block."""
+
+    text: str
+    step: Step | None = None
+    """The row that does it, if it is due today."""
+
+
+def find_due(block: BlockProgress, today: date) -> Due:
+    """Return the one thing that comes next in a block."""
+    advice = block.advice
+    last = block.last_visit
+    if block.problem:
+        return Due("It can't be read. Open it to see why.")
     if last is None:
-        return "Measure for the first time when the fruitlets are 6 to 7 mm wide."
+        return Due("Measure when the fruitlets are 6 to 7 mm wide.", Step.WALK)
     if today - last > MAX_SEASON:
-        return f"The season is over. The last visit was on {format_day(last)}, {last.year}."
+        return Due(f"The season is over. The last visit was on {format_day(last)}, {last.year}.")
+    window = advice and advice.evidence.window
     if advice is not None:
         if advice.obstacle is not None and advice.obstacle.code in _NEEDS_ANSWER:
-            return "Open the advice and answer its question."
+            return Due("Open the forecast and answer its question.", Step.FORECAST)
         if advice.code in (RecommendationCode.ON_TARGET, RecommendationCode.DO_NOT_THIN):
-            return "No further spray is needed."
-        is_spray = advice.code.is_thinning
-        if advice.evidence.window is not None and not advice.evidence.can_spray_in(0):
+            return Due("No further spray is needed.")
+        if window is not None and not advice.evidence.can_spray_in(0):
             too_late = "It is too late for chemical thinners."
-            return f"{too_late} Thin by hand." if is_spray else too_late
-        if is_spray:
-            return "The crop is above the target. Open the advice before you spray."
-    first, final = plan_next_visit(last, season.sprayed_on, advice)
+            return Due(f"{too_late} Thin by hand." if advice.code.is_thinning else too_late)
+        if advice.code.is_thinning:
+            if condition := format_condition(advice):
+                return Due(f"Thin again {condition}.", Step.FORECAST)
+            closes_on = window and window.closes_on
+            until = f", until about {format_day(closes_on)}" if closes_on else ""
+            return Due(f"Thin again{until}.", Step.FORECAST)
+    first, final = plan_next_visit(last, block.sprayed_on, advice)
+    step = Step.CALIPERS if block.last_photos is None else Step.WALK
     if today > final:
-        return f"Measure again today. It was due by {format_day(final)}."
-    until = final.day if final.month == first.month else format_day(final)
-    due = f"Measure again between {format_day(first)} and {until}."
-    window = advice and advice.evidence.window
-    return (
-        f"{due} By then, only hand thinning works." if window and not window.is_open(first) else due
-    )
+        return Due(f"Measure again today. It was due by {format_day(final)}.", step)
+    last_day = final.day if final.month == first.month else format_day(final)
+    text = f"Measure again between {format_day(first)} and {last_day}."
+    if window and not window.is_open(first):
+        text += " By then, only hand thinning works."
+    return Due(text, step if today >= first else None)
+
+
+def format_block_rows(
+    blocks: Sequence[BlockProgress], today: date, width: int
+) -> list[list[tuple[str, str]]]:
+    """Return each block's name, variety, visits and advice with their styles, within `width`."""
+    rows = []
+    for block in blocks:
+        name = _shorten(block.name, width // 4)
+        variety = _shorten(block.variety, width // 7)
+        visits = format_count(block.visits, "visit")
+        rows.append([(name, "bold"), (variety, ""), (visits, "")])
+    for column in zip(*rows, strict=True):
+        width -= max(cell_len(text) for text, _ in column)
+    for row, block in zip(rows, blocks, strict=True):
+        due = find_due(block, today)
+        row.append(
+            (fill(due.text, max(width, 1)), "bold $warning" if due.step is Step.FORECAST else "")
+        )
+    return rows
+
+
+def _shorten(text: str, cells: int) -> str:
+    return text if cell_len(text) <= cells else f"{set_cell_size(text, cells - 1)}…"
+
+
+def choose_step(
+    blocks: Sequence[BlockProgress], unsynced: Unsynced, today: date
+) -> tuple[Band, Step]:
+    """Return the band that says what is most urgent, and the row that does it."""
+    verb = "is" if (unsynced.photos or unsynced.records) == 1 else "are"
+    sync_band = Band(Tone.ASK, "! SYNC", f"{unsynced.label} {verb} only on this laptop.")
+    if unsynced.photos:
+        return sync_band, Step.SYNC
+    for step in (Step.FORECAST, Step.WALK, Step.CALIPERS):
+        for block in blocks:
+            due = find_due(block, today)
+            if due.step is step:
+                return Band(Tone.ASK, f"! {step.upper()}", f"{block.name}: {due.text}"), step
+    if not blocks:
+        return Band(Tone.PLAIN, "○ WELCOME", WELCOME), Step.WALK
+    if unsynced.records:
+        return sync_band, Step.SYNC
+    return Band(Tone.GOOD, "✓ UP TO DATE", "Nothing is due today."), Step.WALK

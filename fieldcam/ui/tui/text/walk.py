@@ -158,7 +158,7 @@ def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band |
     elif state.camera is CameraState.LOST:
         cause = state.camera_error or "The camera is not responding. Check its cable."
         headline = "NO CAMERA"
-        sentence = f"{cause} Press {get_key_label('M')} to use calipers."
+        sentence = f"{cause} Press Esc to go back, or {get_key_label('M')} to use calipers."
     elif is_picture_lost:
         headline = "NO PICTURE"
         sentence = "The camera sends no usable frames. Check its cable, and use no hub."

@@ -94,8 +94,9 @@ class Table(DataTable[Text], can_focus=False):
     class Clicked(Message):
         """The message that a row was clicked."""
 
-        def __init__(self, row: int) -> None:
+        def __init__(self, table: "Table", row: int) -> None:
             super().__init__()
+            self.table = table
             self.row = row
 
     def __init__(self, id: str) -> None:
@@ -137,7 +138,7 @@ class Table(DataTable[Text], can_focus=False):
     def on_click(self, event: Click) -> None:
         """Report the row that was clicked."""
         if (row := event.style.meta.get("row", -1)) >= 0:
-            self.post_message(self.Clicked(row))
+            self.post_message(self.Clicked(self, row))
 
     def _refill(self) -> None:
         headings, rows = self._content
