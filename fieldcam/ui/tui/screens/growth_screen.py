@@ -26,6 +26,7 @@ from fieldcam.ui.tui.text.growth import list_answers
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
+from fieldcam.ui.tui.widgets.gauge import CropGauge
 from fieldcam.ui.tui.widgets.histogram import RateHistogram
 from fieldcam.workflows.walk.interface import Walk
 
@@ -60,6 +61,7 @@ class ForecastScreen(FullScreen):
             with Horizontal(id="tiles"):
                 for title in text.TILES:
                     yield titled(PlainText(classes="tile"), title)
+            yield CropGauge()
             with Horizontal(id="charts"):
                 yield titled(RateHistogram(), "Growth")
                 with Vertical(id="aside"):
@@ -149,7 +151,8 @@ class ForecastScreen(FullScreen):
         chart.border_title = (
             f"Growth from {format_day(found.start.first)} to {format_day(found.end.first)}"
         )
-        chart.show(growth.rates)
+        chart.show(growth.rates, growth.counts.fallen)
+        self.query_one(CropGauge).show(growth.gauge)
         self.query_one("#visits", Table).fill(text.VISIT_HEADINGS, text.list_visit_rows(growth))
         warnings = [
             Content.assemble(("! ", "bold $warning"), warning.brief) for warning in growth.warnings

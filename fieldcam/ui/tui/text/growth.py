@@ -22,7 +22,7 @@ BAR_CELLS, MAX_TREE_CHARS = 15, 6
 TREE_HEADINGS = ("<tree", "set", "likely", "<0%         100%")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
 LOOKS = {
-    CropVerdict.TOO_MANY: (Tone.BAD, "!"),
+    CropVerdict.TOO_MANY: (Tone.ASK, "!"),
     CropVerdict.TOO_FEW: (Tone.ASK, "!"),
     CropVerdict.ON_TARGET: (Tone.GOOD, "✓"),
     None: (Tone.PLAIN, "?"),

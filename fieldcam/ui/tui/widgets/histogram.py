@@ -17,9 +17,11 @@ class RateHistogram(Widget):
     """Bars of fruitlets by growth rate, on either side of the cutoff."""
 
     _rates: GrowthRates | None = None
+    _fallen = 0
 
-    def show(self, rates: GrowthRates | None) -> None:
-        """Display a forecast's rates, or nothing."""
+    def show(self, rates: GrowthRates | None, fallen: int) -> None:
+        """Display a forecast's rates, or nothing. The `fallen` fruitlets have no rate."""
+        self._fallen = fallen
         self._rates = rates
         self.refresh()
 
@@ -27,7 +29,7 @@ class RateHistogram(Widget):
         """Draw the bars as finely as the width allows, above an axis and a legend."""
         columns, rows = self.size
         rates = self._rates
-        if rates is None or not rates.judged or rows < 4:
+        if rates is None or not rates.judged or rows < 5:
             return Content()
         cutoff = rates.reference.cutoff_mm_per_day
         room = columns - AXIS_CELLS - 3
@@ -37,7 +39,9 @@ class RateHistogram(Widget):
                 break
         width = max(room // len(bins), 1)
         most = max(counts.values())
-        lines = [_draw_row(counts, bins, width, most, row, rows - 3) for row in range(rows - 3)]
+        legend = _draw_legend(rates, self._fallen, columns)
+        height = rows - 2 - len(legend)
+        lines = [_draw_row(counts, bins, width, most, row, height) for row in range(height)]
         left, right = -bins.start * width, bins.stop * width + 1
         axis = f"{'0 └':>{AXIS_CELLS}}{'─' * left}┴{'─' * right}"
         ends = (
@@ -47,14 +51,23 @@ class RateHistogram(Widget):
         middle = f"cutoff {cutoff:.2f}"
         scale = f"{'':{AXIS_CELLS}}{ends[0]:{max(left - len(middle) // 2, 5)}}{middle} "
         scale += ends[1].rjust(len(axis) - len(scale))
-        legend = Content.assemble(
-            (f"{'■':>{AXIS_CELLS + 1}} ", "$secondary"),
-            f"{len(rates.dropping)} will drop    ",
-            ("■ ", "$success"),
-            f"{len(rates.setting)} will set",
-        )
-        footer = Content.styled(axis, "$line"), Content.styled(scale, "$secondary"), legend
+        footer = Content.styled(axis, "$line"), Content.styled(scale, "$secondary"), *legend
         return Content("\n").join([*lines, *footer])
+
+
+def _draw_legend(rates: GrowthRates, fallen: int, columns: int) -> list[Content]:
+    """Draw the counts on one line, or on two if they do not fit."""
+    bars = Content.assemble(
+        (f"{'■':>{AXIS_CELLS + 1}} ", "$secondary"),
+        f"{len(rates.dropping)} will drop   ",
+        ("■ ", "$success"),
+        f"{len(rates.setting)} will set",
+    )
+    if not fallen:
+        return [bars]
+    gone = Content(f"{fallen} already fell")
+    line = bars + gone.pad_left(3)
+    return [line] if len(line) <= columns else [bars, gone.pad_left(AXIS_CELLS + 2)]
 
 
 def _draw_row(

@@ -1,0 +1,58 @@
+"""The forecast of the sample table: its gauge and legend, and the general keys there."""
+
+import re
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import pytest
+from support.growers import open_app
+from support.screens import LARGE, SMALL, AppDriver, drive
+
+from fieldcam.season.queries.spreadsheets import Spreadsheet, forecast_spreadsheet
+from fieldcam.ui.demo.block import DAYS, SAMPLES
+from fieldcam.ui.tui.screens.spreadsheet_screen import SpreadsheetScreen
+
+pytestmark = pytest.mark.integration
+
+
+def open_sheet(
+    data: Path,
+    script: Callable[[AppDriver], Awaitable[None]],
+    size: tuple[int, int] = SMALL,
+    target: float = 110,
+) -> None:
+    """Run a script on the sample table's forecast, which is opened over the Start screen."""
+
+    async def run(driven: AppDriver) -> None:
+        sheet = Spreadsheet(str(SAMPLES), bloom_clusters=70, target_fruit=target)
+        await driven.app.push_screen(SpreadsheetScreen(data, sheet, DAYS[-1]))
+        await driven.settle()
+        await script(driven)
+
+    with open_app(data, DAYS[-1]) as app:
+        drive(size, run, create=lambda *_, **__: app)
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+@pytest.mark.parametrize("target", [15, 110, 162, 600])
+def test_gauge_has_both_loads_in_their_order(
+    tmp_path: Path, size: tuple[int, int], target: int
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        loads = [int(load) for load in re.findall(r"\d+", driven.read("CropGauge"))]
+        assert loads == sorted([target, 162])
+        assert not driven.app.screen.query_one("BandPanel").has_class("-bad")
+
+    open_sheet(tmp_path, script, size, target)
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+def test_legend_adds_up_to_all_fruitlets(tmp_path: Path, size: tuple[int, int]) -> None:
+    counts = forecast_spreadsheet(Spreadsheet(str(SAMPLES)), DAYS[-1]).counts
+    assert counts.fallen
+
+    async def script(driven: AppDriver) -> None:
+        numbers = re.findall(r"\d+", driven.read("RateHistogram"))
+        assert sum(map(int, numbers[-3:])) == counts.persist + counts.abscise
+
+    open_sheet(tmp_path, script, size)
