@@ -42,7 +42,7 @@ from fieldcam.ui.tui.keys import (
     set_key_labels,
 )
 from fieldcam.ui.tui.navigation_guard import NavigationGuard
-from fieldcam.ui.tui.palette import iter_palette_commands
+from fieldcam.ui.tui.palette import MenuProvider, iter_palette_commands
 from fieldcam.ui.tui.reports import publish_report
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
@@ -540,7 +540,7 @@ class FieldcamApp(BaseApp[None]):
     def action_command_palette(self) -> None:
         """Open the command palette with a prompt that any font can display."""
         if isinstance(self.screen, FullScreen):
-            self.push_screen(CommandPalette(placeholder="Search for commands"))
+            self.push_screen(CommandPalette([MenuProvider], placeholder="Search for commands"))
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Return the commands for the palette."""

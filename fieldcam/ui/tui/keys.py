@@ -74,6 +74,8 @@ class KeyCommand:
     action: str
     node: DOMNode
     """The node that owns the action."""
+    label: str
+    """Its short name, as in the footer."""
 
 
 def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
@@ -87,7 +89,9 @@ def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
         if about not in found or not found[about].key:
             has_key = not binding.key.startswith(_NO_KEY)
             key = (binding.key_display or format_key(binding.key)) if has_key else ""
-            found[about] = KeyCommand(key, binding.tooltip, binding.action, active.node)
+            found[about] = KeyCommand(
+                key, binding.tooltip, binding.action, active.node, binding.description
+            )
     return tuple(found.values())
 
 

@@ -4,7 +4,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from textual.app import App, SystemCommand
+from textual.command import Hit, Hits
 from textual.screen import Screen
+from textual.system_commands import SystemCommandsProvider
 
 from fieldcam.ui.tui.keys import KeyCommand, list_key_commands
 
@@ -28,6 +30,27 @@ APP_COMMANDS = (
     ("Start", "End the walk, and see what is due", "start"),
 )
 """The name, description and action of the commands that every screen has."""
+
+
+class MenuProvider(SystemCommandsProvider):
+    """The palette's search, in which a command's name beats any match inside another's."""
+
+    async def search(self, query: str) -> Hits:
+        """Yield the commands that match, first those whose name is or starts with the query."""
+        matcher = self.matcher(query)
+        typed = query.strip().lower()
+        labels = {command.name: command.label for command in list_key_commands(self.screen)}
+        for title, description, callback, _ in self.app.get_system_commands(self.screen):
+            names = title.partition(":")[0].lower(), labels.get(title, title).lower()
+            fuzzy = matcher.match(title)
+            if typed in names:
+                score = 3.0
+            elif begun := [name for name in names if name.startswith(typed)]:
+                score = 1 + len(typed) / min(map(len, begun))
+            else:
+                score = fuzzy / (1 + fuzzy)
+            if score:
+                yield Hit(score, matcher.highlight(title), callback, help=description)
 
 
 def iter_palette_commands(

@@ -12,6 +12,8 @@ from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.types import Status
 from fieldcam.ui.tui.app import FieldcamApp
+from fieldcam.ui.tui.keys import list_key_commands
+from fieldcam.ui.tui.palette import MenuProvider
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS
 from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
@@ -86,3 +88,34 @@ def test_no_correction_takes_a_general_key(screen: type[FullScreen]) -> None:
     own = Binding.make_bindings(screen.BINDINGS)
     changing = {e.key for e in own if e.action.partition("(")[0] in screen.DATA_ACTIONS}
     assert changing and not changing & general
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("keys", ["", "o", "m"])
+def test_every_name_finds_its_own_command_first(tmp_path: Path, keys: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.press(*keys)
+        screen = driven.app.screen
+        titles = {command.title for command in driven.app.get_system_commands(screen)}
+        wanted = {
+            each.label: each.name for each in list_key_commands(screen) if each.name in titles
+        }
+        wanted |= {title.partition(":")[0]: title for title in titles}
+        for name, title in wanted.items():
+            hits = [hit async for hit in MenuProvider(screen).search(name.lower())]
+            assert max(hits).text == title
+
+    drive(SMALL, script)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("typed", "shown"), [("view", "Viewfinder"), ("retake", "Discard the")])
+def test_a_name_beats_a_word_of_another_command(tmp_path: Path, typed: str, shown: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.press("slash", *typed)
+        await until(driven, shown)
+        assert driven.read("CommandList").startswith(shown)
+
+    drive(SMALL, script)
