@@ -68,7 +68,7 @@ from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.setup import WalkSetup
 
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
-QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
+QUIT_QUESTION = "Quit? You can resume your work the next time you start."
 WALK_ACTIONS = ("route", "calipers", "check", "cluster", "growth", "device", "restart_analysis")
 PHOTO_ACTIONS = ("check", "cluster", "viewfinder")
 """The actions that need a camera, or else a block that has photos."""
@@ -79,7 +79,7 @@ CAMERA_ACTIONS = (
     "learn_key",
     "mute",
 )
-BLOCK_ACTIONS = ("end", "set_up", "start", "report")
+BLOCK_ACTIONS = ("set_up", "start", "report")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
 LOOKING_TASKS = (Task.ADVICE, Task.ROUTE, Task.CHECK)
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")

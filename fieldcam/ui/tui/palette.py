@@ -63,7 +63,7 @@ def iter_palette_commands(
     for name, description, action in APP_COMMANDS:
         if offers(action):
             yield SystemCommand(name, description, getattr(app, f"action_{action}"))
-    yield SystemCommand("Quit", "Quit the walk and resume later", app.exit)
+    yield SystemCommand("Quit", "Quit and resume later", app.exit)
 
 
 def _run(app: App[None], command: KeyCommand) -> None:

@@ -76,7 +76,7 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
         driven.app.exit = lambda *args, **kwargs: exits.append(True)  # type: ignore[method-assign]
         await driven.send(AIM)
         await driven.press(*keys)
-        assert ("Quit the walk?" in driven.text) is (keys[-1] in ("q", "x"))
+        assert ("Quit?" in driven.text) is (keys[-1] in ("q", "x"))
 
     drive(SMALL, script)
     assert bool(exits) is ended

@@ -56,3 +56,13 @@ def test_legend_adds_up_to_all_fruitlets(tmp_path: Path, size: tuple[int, int]) 
         assert sum(map(int, numbers[-3:])) == counts.persist + counts.abscise
 
     open_sheet(tmp_path, script, size)
+
+
+def test_q_quits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        exits = []
+        monkeypatch.setattr(driven.app, "exit", lambda: exits.append(True))
+        await driven.press("q", "y")
+        assert exits
+
+    open_sheet(tmp_path, script)
