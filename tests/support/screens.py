@@ -25,6 +25,7 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.appearance import Appearance
 from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE
+from fieldcam.ui.tui.keys import list_key_commands
 from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.widgets import basic
@@ -245,6 +246,15 @@ def drive(
     # A headless app discards its frames, so `settle` renders only the last one of each step.
     with patch.object(Compositor, "render_update", lambda *_, **__: None):
         return asyncio.run(run())
+
+
+async def check_help_is_whole(driven: AppDriver) -> None:
+    """Open the current screen's help, check that it shows every key's name, and close it."""
+    commands = [each for each in list_key_commands(driven.app.screen) if each.key]
+    await driven.press("question_mark")
+    shown = driven.read(".box")
+    assert [each for each in commands if f"{each.key} {each.name}" not in shown] == [], driven.text
+    await driven.press("escape")
 
 
 def text_of(app: App[None]) -> str:

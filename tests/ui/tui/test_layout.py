@@ -8,7 +8,7 @@ import pytest
 import usb.core
 from support.factories.clusters import later, ring
 from support.factories.states import AIM, in_folder, live_frame, verdict, with_season, with_step
-from support.screens import LARGE, SMALL, AppDriver, drive
+from support.screens import LARGE, SMALL, AppDriver, check_help_is_whole, drive
 from support.walks.revisited import LEAF, revisited, without
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
@@ -18,7 +18,6 @@ from fieldcam.types.aiming import Coverage, Guide
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
-from fieldcam.ui.tui.keys import list_key_commands
 from fieldcam.ui.tui.widgets.basic import KeyFooter, PlainText
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.tui.widgets.scan import DirectionPanel
@@ -57,22 +56,18 @@ def check_nothing_is_cut_off(driven: AppDriver) -> None:
             assert "? Help" in driven.read(widget), driven.text
 
 
+@pytest.mark.parametrize("size", [SMALL, LARGE])
 @pytest.mark.parametrize("key", SCREENS, ids=SCREENS.values())
-def test_screen_and_its_help_fit_the_smallest_window(tmp_path: Path, key: str) -> None:
+def test_screen_and_its_help_fit_the_window(
+    tmp_path: Path, key: str, size: tuple[int, int]
+) -> None:
     async def script(driven: AppDriver) -> None:
         block = replace(state.season.block, name="Row 5, walked without a screen")
         await driven.send(in_folder(with_season(state, block=block), kind=DataKind.SIMULATED))
         await driven.press(*key.split())
         assert driven.title == SCREENS[key]
         check_nothing_is_cut_off(driven)
-        commands = list_key_commands(driven.app.screen)
-        await driven.press("question_mark")
-        check_nothing_is_cut_off(driven)
-        shown = driven.read(".box")
-        assert [
-            each for each in commands if each.key and f"{each.key} {each.name}" not in shown
-        ] == []
-        await driven.press("escape")
+        await check_help_is_whole(driven)
         for event in (CameraFailed(FORBIDDEN), CameraReady("It was too slow.", NOTES)):
             await driven.send(event)
             check_nothing_is_cut_off(driven)
@@ -81,7 +76,7 @@ def test_screen_and_its_help_fit_the_smallest_window(tmp_path: Path, key: str) -
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
         state = with_step(cluster.state, NextStep.CONFIRM)
-        drive(SMALL, script)
+        drive(size, script)
 
 
 def test_longest_band_is_shown_in_full() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.growers import open_app
-from support.screens import LARGE, SMALL, AppDriver, drive
+from support.screens import LARGE, SMALL, AppDriver, check_help_is_whole, drive
 
 from fieldcam.season.queries.spreadsheets import Spreadsheet, forecast_spreadsheet
 from fieldcam.ui.demo.block import DAYS, SAMPLES
@@ -66,3 +66,14 @@ def test_q_quits(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         assert exits
 
     open_sheet(tmp_path, script)
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+def test_help_is_whole_here_and_on_start(tmp_path: Path, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
+        await check_help_is_whole(driven)
+        await driven.press("escape")
+        assert driven.title == "Start"
+        await check_help_is_whole(driven)
+
+    open_sheet(tmp_path, script, size)

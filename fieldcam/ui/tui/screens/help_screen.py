@@ -1,13 +1,19 @@
 """The help page, with the purpose and keys of the screen below it."""
 
+import math
 from collections.abc import Sequence
-from itertools import zip_longest
+from itertools import chain
 
+from rich.table import Table
+from rich.text import Text
 from textual.app import ComposeResult
 
 from fieldcam.ui.tui.dialogs.basic import InfoDialog
 from fieldcam.ui.tui.keys import KeyCommand
-from fieldcam.ui.tui.widgets.basic import Cell, PlainText, Table
+from fieldcam.ui.tui.widgets.basic import PlainText, resolve_style
+
+MAX_SINGLE_COLUMN = 15
+"""The number of keys that fit in one column of the smallest window."""
 
 
 class HelpScreen(InfoDialog):
@@ -22,14 +28,16 @@ class HelpScreen(InfoDialog):
         self._commands = tuple(commands)
 
     def body(self) -> ComposeResult:
-        """Yield the screen's purpose, and its keys in two columns."""
-        half = (len(self._commands) + 1) // 2
-        cells: list[list[Cell]] = [
-            [(command.key, "bold $primary"), command.name] for command in self._commands
-        ]
-        pairs = zip_longest(cells[:half], cells[half:], fillvalue=["", ""])
-        table = Table("keys")
-        table.show_header = False
-        self.call_after_refresh(table.fill, ("", "<", "", "<"), [[*a, *b] for a, b in pairs])
+        """Yield the screen's purpose, and its keys. Names wrap, so that none is cut off."""
+        style = resolve_style("bold $primary", self.app.theme_variables)
+        cells = [(Text(command.key, style), Text(command.name)) for command in self._commands]
+        columns = 1 if len(cells) <= MAX_SINGLE_COLUMN else 2
+        rows = math.ceil(len(cells) / columns)
+        table = Table.grid(padding=(0, 1), expand=columns > 1)
+        for _ in range(columns):
+            table.add_column(justify="right", no_wrap=True)
+            table.add_column()
+        for row in range(rows):
+            table.add_row(*chain.from_iterable(cells[row::rows]))
         yield PlainText(self._about)
-        yield table
+        yield PlainText(table, id="keys")
