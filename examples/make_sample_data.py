@@ -7,6 +7,7 @@ to a minute.
 """
 
 import shutil
+from datetime import date
 from pathlib import Path
 
 import cv2
@@ -38,7 +39,10 @@ for visit in VISITS:
         write_pair(visit.video, loop.first_frame + FRAMES[""], f"{folder}/{loop.tag_id}_")
 
 shutil.copyfile(CALIBRATION, "camera.yml")
-shutil.copyfile(SAMPLES, "gala.csv")
+# The advice for a table depends on today's date, so its last visit is today.
+sizes = SAMPLES.read_text().partition("\n")[2]
+days = [date.today() - (VISITS[-1].day - visit.day) for visit in VISITS]
+Path("gala.csv").write_text(f"tree,tag,fruit,{days[0]},{days[1]}\n{sizes}")
 if not Path("season").exists():
     main(["demo", "--season", "--headless", "--data", "season"])
 print("Wrote left.png, right.png, camera.yml, from_*.png, visits/, gala.csv and season/.")

@@ -180,9 +180,9 @@ class Calipers:
             >>> calipers = fieldcam.read_calipers("gala.csv")
             >>> forecast = calipers.forecast(bloom_clusters=70, target=110)
             >>> forecast
-            <Forecast hand_thin, set 47%, 162 fruit/tree>
+            <Forecast thin_again, set 47%, 162 fruit/tree>
             >>> forecast.recommendation.code
-            'hand_thin'
+            'thin_again'
         """
         from fieldcam.growth.crop import CropPlan, trunk_cm2
         from fieldcam.growth.report import compute_growth_report

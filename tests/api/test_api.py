@@ -8,7 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import chdir
-from datetime import date, datetime
+from datetime import date, datetime, timedelta
 from pathlib import Path
 from shutil import copytree
 from typing import Any
@@ -197,7 +197,7 @@ def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
         block = data.block("North")
         stored = block.forecast()
     assert stored.to_dict() == json.loads(run(capsys, "--data", folder, "growth", "--json")[1])
-    assert "HAND-THIN" in table._repr_html_()
+    assert "THIN AGAIN" in table._repr_html_()
     assert "NO RECOMMENDATION" in stored._repr_html_()
     with pytest.raises(fieldcam.InputError, match="closed"):
         block.forecast()
@@ -206,12 +206,13 @@ def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
 @pytest.mark.usefixtures("samples")
 def test_dates_and_numbers_may_have_any_usual_type() -> None:
     calipers = fieldcam.read_calipers(Path("gala.csv"))
+    first, last = map(date.fromisoformat, Path("gala.csv").read_text().split()[0].split(",")[-2:])
     forecast = calipers.forecast(
         bloom_clusters=float(np.int64(70)),
         target=10,
-        start=date(2026, 5, 21),
-        end=datetime(2026, 5, 25, 9),
-        sprayed="2026-05-20",
+        start=first,
+        end=datetime(last.year, last.month, last.day, 9),
+        sprayed=str(first - timedelta(days=1)),
     )
     document = forecast.to_dict()
     assert (document["days"], document["recommendation"]["cause"]) == (4, "spray_pending")
