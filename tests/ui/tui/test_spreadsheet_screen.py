@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Awaitable, Callable
+from datetime import datetime, time, timedelta
 from pathlib import Path
 
 import pytest
@@ -77,3 +78,18 @@ def test_help_is_whole_here_and_on_start(tmp_path: Path, size: tuple[int, int]) 
         await check_help_is_whole(driven)
 
     open_sheet(tmp_path, script, size)
+
+
+@pytest.mark.parametrize(("hours", "is_marked"), [(23, False), (25, True)])
+def test_the_day_is_marked_after_midnight(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int, is_marked: bool
+) -> None:
+    now = datetime.combine(DAYS[-1], time()) + timedelta(hours=hours)
+    monkeypatch.setattr("fieldcam.ui.tui.widgets.basic.read_machine_status", lambda: (now, ()))
+
+    async def script(driven: AppDriver) -> None:
+        await driven.press("escape")
+        day = driven.read("#day")
+        assert day.startswith("May 25") and (day != "May 25") == is_marked
+
+    open_sheet(tmp_path, script)

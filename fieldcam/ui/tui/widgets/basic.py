@@ -21,6 +21,7 @@ from textual.widgets import Button, DataTable, ProgressBar, Static
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.state import WalkState
+from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.ui.tui.text.walk import Band, format_progress
 from fieldcam.workflows.walk.device_status import Battery, is_battery_low, read_batteries
 
@@ -201,6 +202,9 @@ class RouteProgress(ProgressBar):
 class TopBar(Horizontal):
     """The block and day, the place on the route, what is to sync or running low, and the time."""
 
+    _day: date | None = None
+    _now = datetime.max
+
     def compose(self) -> ComposeResult:
         """Yield the parts from left to right."""
         yield from (PlainText(id=name) for name in ("simulated", "block", "day", "place"))
@@ -216,7 +220,8 @@ class TopBar(Horizontal):
         """Display a screen's title, block and day, and the free space if it is low."""
         self._set("simulated", "DEMO" * simulated)
         self._set("block", block or "fieldcam")
-        self._set("day", format_day(day))
+        self._day = day
+        self._show_day()
         self._set("place", title)
         self._set("disk", f"{free_bytes / 1e6:.0f} MB free" if free_bytes < LOW_DISK_BYTES else "")
 
@@ -230,6 +235,12 @@ class TopBar(Horizontal):
             bar.update(total=len(route.stops), progress=done)
         self.query_one("#done", PlainText).update(format_progress(state))
 
+    def _show_day(self) -> None:
+        """Display the day. After midnight, say why it is still that of the evening before."""
+        if self._day is not None:
+            is_night = recording_day(self._now) == self._day != self._now.date()
+            self._set("day", format_day(self._day) + (" night" if is_night else ""))
+
     def _set(self, name: str, text: str) -> None:
         part = self.query_one(f"#{name}", PlainText)
         part.update(text)
@@ -242,6 +253,8 @@ class TopBar(Horizontal):
 
     def _show_machine(self, now: datetime, found: Sequence[Battery]) -> None:
         if self.children:
+            self._now = now
+            self._show_day()
             self._set("clock", f"{now:%H:%M}")
             self._set("battery", " ".join(f"{battery.percent}%" for battery in found))
             self.query_one("#battery").set_class(is_battery_low(found), "-bad")
