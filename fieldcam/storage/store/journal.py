@@ -68,9 +68,9 @@ _SCHEMA = (
     f"PRAGMA application_id={APPLICATION_ID}",
     f"PRAGMA user_version={SCHEMA_VERSION}",
 )
-ROUTINE_EVENTS = (events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved)
+_ROUTINE_EVENTS = (events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved)
 """An entry that begins with one of these holds nobody's work, and is not counted as a record."""
-_IS_RECORD = f"kind NOT IN {tuple(kind.__name__ for kind in ROUTINE_EVENTS)}"
+_IS_RECORD = f"kind NOT IN {tuple(kind.__name__ for kind in _ROUTINE_EVENTS)}"
 # Text is read as bytes, because SQLite refuses to return corrupted UTF-8.
 _SIGNED = "id, CAST(entry AS BLOB) AS entry, CAST(signature AS BLOB) AS signature"
 

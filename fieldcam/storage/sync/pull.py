@@ -79,7 +79,7 @@ class PullResult:
     """The outcome of one pull."""
 
     new: int = 0
-    """The number of new entries."""
+    """The number of new records, counted as the laptop counts them."""
     devices: frozenset[EntryId] = frozenset()
     """The devices that have logs on the remote."""
     partial: dict[LogName, str] = field(default_factory=dict)
@@ -100,7 +100,9 @@ def pull_remote(store: Store, transport: Transport, admits: Admits) -> PullResul
     """Fetch the admitted devices' new entries and their files from a remote into the store."""
     result = PullResult()
     with _open_staging(store) as folder:
+        known = len(store.journal.list_records())
         _pull_entries(store, transport, admits, folder, result)
+        result.new = len(store.journal.list_records()) - known
         _pull_objects(store, transport, folder, result)
     return result
 
@@ -187,7 +189,7 @@ def _pull_entries(
             except InvalidLogError as refused:
                 result.refused[name] = str(refused)
                 continue
-            result.new += store.ingest(log.entries, "" if log.skipped else name.path)
+            store.ingest(log.entries, "" if log.skipped else name.path)
             if log.skipped:
                 result.partial[name] = log.skipped
             (folder / name.path).unlink()

@@ -100,7 +100,7 @@ def test_rows_are_not_ingested_twice(tmp_path: Path, inbox: Path) -> None:
     laptop.walk(11)
     laptop.send(inbox)
     office.admit(laptop)
-    assert office.ingest(inbox).new == len(content(laptop.path)) + 1
+    assert office.ingest(inbox).new == laptop.get_sync_status().records
     assert not office.ingest(inbox).new
     laptop.walk(12)
     laptop.send(inbox)
