@@ -637,3 +637,14 @@ def test_small_window_shows_a_message(north: WalkSetup) -> None:
         assert "fieldcam needs a window of 80x24" in driven.read("#small")
 
     drive((40, 10), script, setup=north)
+
+
+def test_a_long_text_stays_visible_in_its_field(north: WalkSetup) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.press("e")
+        await choose(driven, Subject.TARGET)
+        driven.app.screen.query_one(Input).insert_text_at_cursor("x" * 80)
+        await driven.settle()
+        assert "xxx" in driven.read("Input")
+
+    drive(SMALL, script, setup=north)
