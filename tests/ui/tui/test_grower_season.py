@@ -169,8 +169,14 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
         await grower.press("Type caliper sizes", "down", "enter")
         await grower.see("Type a tag number")
 
+    async def look_at_route(grower: Grower) -> None:
+        await grower.press("Hollow", "c", "enter")
+        await grower.press("Type a tag number", "o")
+        assert "ALL DONE" not in await grower.see("Visits")
+
     today = date.today()
     use(data, today, walk)
+    use(data, today, look_at_route, shows_photos=True)
     assert load_stored_progress(data) == (
         BlockProgress("Hollow", today, route=(("1", 7),), variety="Gala", visits=1),
     )

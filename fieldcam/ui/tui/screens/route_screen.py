@@ -16,7 +16,7 @@ from textual.coordinate import Coordinate
 from textual.widgets import DataTable
 
 from fieldcam._util.text import format_count, format_optional
-from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.growth.visits import MIN_CLUSTERS, MIN_DAYS
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.route_text import format_unfinished
@@ -277,6 +277,12 @@ def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool
         return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
     band = build_end_band(state)
     sentences = [format_unfinished(route), asked if unchecked else ""]
+    has_baseline = any(
+        visit.scanned for day, visit in state.season.visits.items() if day < state.day
+    )
+    if len(route.stops) < MIN_CLUSTERS and not has_baseline:  # Later ones would not count.
+        band = replace(band, tone=Tone.ASK, headline="! TOO FEW")
+        sentences.append(f"Advice needs {MIN_CLUSTERS} clusters. Tag and measure more today.")
     if not any(sentences):
         sentences.append(band.sentence)
     if _list_to_count(state):
