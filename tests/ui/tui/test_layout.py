@@ -2,6 +2,7 @@
 
 import errno
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from fieldcam.types import DataKind, Status
 from fieldcam.types.aiming import Coverage, Guide
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
+from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.widgets.basic import KeyFooter, PlainText
 from fieldcam.ui.tui.widgets.pictures import Picture
@@ -76,7 +78,7 @@ def test_screen_and_its_help_fit_the_window(
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
         state = with_step(cluster.state, NextStep.CONFIRM)
-        drive(size, script)
+        drive(size, script, create=partial(FieldcamApp, data=state.folder))
 
 
 def test_longest_band_is_shown_in_full() -> None:

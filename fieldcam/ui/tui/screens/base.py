@@ -76,9 +76,8 @@ class FullScreen(Screen[None]):
 
     def show_sync(self, label: str) -> None:
         """Show what is left to sync, or the progress of a sync, in the top bar."""
-        if (part := self.query_one_optional("#sync", PlainText)) is not None:
-            part.update(label)
-            part.display = bool(label)
+        if (bar := self.query_one_optional(TopBar)) is not None and bar.children:
+            bar.show_sync(label)
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""

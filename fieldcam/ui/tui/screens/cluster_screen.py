@@ -64,7 +64,7 @@ class ClusterScreen(Page):
         Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
         Binding("z", "check", "Check", tooltip="Check this list on its picture"),
         Binding("w", "whole", "Whole", show=False, tooltip="Whole photos, or close-ups"),
-        Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
+        Binding("u", "undo", "Undo", show=False, tooltip="Undo the last change here"),
         Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
         Binding("tab", "next_pane", "Next tab", show=False, tooltip="Visits and changes"),
         Binding("pageup", "scroll(-1)", "Scroll", show=False, tooltip="Scroll the changes up"),

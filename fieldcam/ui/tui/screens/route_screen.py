@@ -109,7 +109,7 @@ class RouteScreen(Page):
         Binding("c", "check", "Check", show=False, tooltip="Go through the lists to check"),
         Binding("u", "undo", "Undo", tooltip="Undo the last step"),
         Binding("e", "app.set_up", "Setup", tooltip="Setup: block, route, sprays"),
-        Binding("i", "app.device", "Device", tooltip="Device: camera and disk"),
+        Binding("i", "app.device", "Device", show=False, tooltip="Device: camera and disk"),
         MENU_BINDING,
     ]
 

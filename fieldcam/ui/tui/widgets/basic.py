@@ -235,6 +235,11 @@ class TopBar(Horizontal):
             bar.update(total=len(route.stops), progress=done)
         self.query_one("#done", PlainText).update(format_progress(state))
 
+    def show_sync(self, label: str) -> None:
+        """Display what is left to sync. In a narrow window, that takes the clock's place."""
+        self.set_class(bool(label), "-unsynced")
+        self._set("sync", label)
+
     def _show_day(self) -> None:
         """Display the day. After midnight, say why it is still that of the evening before."""
         if self._day is not None:
@@ -255,7 +260,7 @@ class TopBar(Horizontal):
         if self.children:
             self._now = now
             self._show_day()
-            self._set("clock", f"{now:%H:%M}")
+            self.query_one("#clock", PlainText).update(f"{now:%H:%M}")
             self._set("battery", " ".join(f"{battery.percent}%" for battery in found))
             self.query_one("#battery").set_class(is_battery_low(found), "-bad")
 
