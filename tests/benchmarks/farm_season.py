@@ -36,6 +36,13 @@ FORECAST = Figure("forecast of a block", goal=1.0)
 STEPS = 15
 NEXT_KEY, NEXT_KEY_CODE = "f5", "\x1b[15~"
 """A key that neither version uses, and what a terminal sends for it."""
+APP_WITH_CAMERA = """
+from runpy import run_module
+from fieldcam.camera import discovery
+discovery.check_camera_present = lambda data: None
+run_module("fieldcam", run_name="__main__")
+"""
+"""The app opens on the walk only if a camera seems to be attached."""
 
 View = tuple[events.Captured, events.Analyzed, list[tuple[tuple[int, int], int]]]
 
@@ -106,7 +113,7 @@ def measure(checkout: Checkout, data: Path) -> Run:
     write_durably(config / "fieldcam/keys.toml", f'next_tag = "{NEXT_KEY}"'.encode())
     steps_s = []
     started_s = perf_counter()
-    with checkout.start_in_terminal("-m", "fieldcam", "--data", data) as terminal:
+    with checkout.start_in_terminal("-c", APP_WITH_CAMERA, "--data", data) as terminal:
         first_s = time_until(terminal, f"Tag {TAGS[0]}", started_s)
         terminal.read_for(5.0)
         for tag_id in TAGS[1 : 1 + STEPS]:
