@@ -6,8 +6,10 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from support.factories.clusters import later, ring
 from support.factories.states import verdict
 from support.screens import LARGE, SMALL, AppDriver, drive
+from support.walks.revisited import TURNED, revisited
 from textual.renderables.digits import Digits
 
 from fieldcam.season.queries.forecast import estimate_cutoff, forecast_block
@@ -66,6 +68,18 @@ def test_each_rate_is_judged_by_the_cutoff(
     target = "fieldcam.ui.tui.screens.check_screen.estimate_cutoff"
     with patch(target, return_value=cutoff_mm_per_day):
         drive(size, script)
+
+
+def test_route_judges_the_selected_clusters_rates(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(cluster.state)
+        await driven.press("o")
+        assert driven.read("#fruitlets").count("slow") == len(ring())
+
+    target = "fieldcam.ui.tui.screens.route_screen.estimate_cutoff"
+    with revisited(tmp_path) as cluster, patch(target, return_value=0.5):
+        cluster.photograph(cluster.visit, later(ring()), TURNED)
+        drive(LARGE, script)
 
 
 def test_cutoff_is_the_forecasts_once_a_visit_has_enough_rates(tmp_path: Path) -> None:

@@ -22,6 +22,7 @@ from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.season.queries.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.types import ScanState, Stop
 from fieldcam.ui.tui.appearance import Tone
@@ -187,15 +188,20 @@ class RouteScreen(Page):
 
     def on_data_table_cell_highlighted(self, event: DataTable.CellHighlighted) -> None:
         """Load the selected cluster's last visit, if there is room for them."""
-        if self.state is not None and self._selected is not None and self.has_class("-wide"):
-            load = partial(load_history, self.state, self._selected, None)
-            self.load_in_background(load, self._show_cluster, group="cluster")
 
-    def _show_cluster(self, history: ClusterHistory) -> None:
+        def load(state: WalkState, tag_id: int) -> tuple[ClusterHistory, float | None]:
+            history = load_history(state, tag_id, None)
+            return history, estimate_cutoff(state.season, history.day)
+
+        if self.state is not None and self._selected is not None and self.has_class("-wide"):
+            task = partial(load, self.state, self._selected)
+            self.load_in_background(task, lambda found: self._show_cluster(*found), "cluster")
+
+    def _show_cluster(self, history: ClusterHistory, cutoff_mm_per_day: float | None) -> None:
         day = history.shown.capture.day if history.shown else None
         table = self.query_one(FruitletTable)
         table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
-        table.show(history.fruitlets)
+        table.show(history.fruitlets, cutoff_mm_per_day=cutoff_mm_per_day)
         photo = sketch_photo(history.shown, Tone.GOOD)
         picture, panel = self.query_one(Picture), self.query_one("#photo-panel")
         if history.comparison is not None and picture.can_show_strip:
