@@ -145,6 +145,8 @@ class VideoFile:
                 if size:
                     connection.sendall(_WORDS.pack(_READ_MEMORY, address, size))
                     argument += connection.recv(size, socket.MSG_WAITALL)
+                if len(argument) < size:  # The driver's process has ended.
+                    return
                 if error := self._answer(request & 0xFF, argument):
                     connection.sendall(_WORDS.pack(_DONE, _FAILED, error))
                 else:
