@@ -127,7 +127,7 @@ def format_sync_result(result: SyncResult) -> list[str]:
         content = f"{photos} and {content}"
     copied = f"{remote.target.removesuffix(':')} now has {content}."
     if remote.shares_disk and not result.is_confirmed:
-        copied += " It is on this laptop's disk, so it is not a backup."
+        copied += " It is on this laptop, so it is not a backup."
     elif remote.place and not remote.shares_disk:
         copied += " It is safe to unplug the drive."
     fingerprint = f"This laptop's fingerprint is {status.fingerprint}."
@@ -136,7 +136,7 @@ def format_sync_result(result: SyncResult) -> list[str]:
     elif status.records_confirmed:
         confirmed = f"The office has confirmed the earlier ones. {fingerprint}"
     else:
-        confirmed = f"No office has confirmed them yet. {fingerprint}"
+        confirmed = f"No office has confirmed them yet with `fieldcam office ingest`. {fingerprint}"
     return [copied, confirmed, *iter_remote_problems(remote)]
 
 
@@ -147,7 +147,8 @@ def iter_remote_problems(remote: RemoteStatus) -> Iterator[str]:
     for fingerprint in remote.unknown_offices:
         yield (
             "An unknown office's receipt was ignored. If `fieldcam office status` shows this"
-            f" fingerprint, run: fieldcam sync --trust-office {fingerprint}"
+            " fingerprint, sync again and say yes, or run:"
+            f" fieldcam sync --trust-office {fingerprint}"
         )
     if remote.lacking:
         yield (

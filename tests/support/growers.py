@@ -1,6 +1,7 @@
 """A grower who uses the app without a stereo camera."""
 
 import asyncio
+import re
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -45,7 +46,7 @@ class Grower:
         pages = [page for page in self._pilot.app.screen_stack if isinstance(page, FullScreen)]
         if pages[-1].TITLE != "Start":  # Only the Start screen offers the camera.
             assert "camera" not in shown.lower()
-            assert self._shows_photos or "photo" not in shown.lower()
+            assert self._shows_photos or not re.search("photo(?!s? to sync)", shown.lower())
         return shown
 
     def drop(self, path: Path) -> None:

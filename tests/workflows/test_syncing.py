@@ -46,7 +46,7 @@ def test_pairing_is_one_question_on_each_side(
     assert len(out.splitlines()) == 2 and laptop.fingerprint in out
     assert count(laptop).photos == 2  # The inbox is on the same disk.
 
-    type_answer(monkeypatch, "yes")
+    type_answer(monkeypatch, "y")
     _, out, asked = run(capsys, "--data", office.path, "office", "ingest", inbox)
     assert laptop.fingerprint in asked and office.fingerprint in out
     assert content(office.path) >= content(laptop.path)

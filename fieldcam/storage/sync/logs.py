@@ -121,7 +121,8 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
         raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
     if (header := parse_header(content)).data is not data:
         raise InvalidLogError(
-            f"it contains {header.data} photos, which cannot be mixed with {data} ones"
+            f"it is {header.data} data, which cannot be mixed with {data} data and needs another"
+            " data folder (--data)"
         )
     parsed = ParsedLog([], Counter())
     time_limit = max(MIN_TIME_LIMIT, time_ns() // 1000)

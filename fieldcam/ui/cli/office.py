@@ -185,7 +185,7 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
         yield f"{status.name} ({fingerprint}): {seen}"
         if status.is_cloned:
             yield "  two machines have used its key; the work of both is kept"
-        yield from (f"  missing: records {first} to {last}" for first, last in status.gaps)
+        yield from (f"  missing: log entries {first} to {last}" for first, last in status.gaps)
         if status.missing:
             yield f"  missing: {format_count(status.missing, 'file')}"
         yield from (f"  rejected: {reason}" for reason in status.refused)

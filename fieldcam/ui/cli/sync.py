@@ -14,7 +14,7 @@ from cyclopts import Parameter
 from fieldcam._util.command_line import Json, Switch, parse_with
 from fieldcam._util.text import format_count
 from fieldcam.errors import FieldcamError, InputError, RemoteUnreachableError
-from fieldcam.ui.cli.console import ask_yes, emit, emit_json, is_interactive, narrate, open_progress
+from fieldcam.ui.cli.console import ask, emit, emit_json, is_interactive, narrate, open_progress
 from fieldcam.ui.cli.options import DataFolder
 
 if TYPE_CHECKING:
@@ -171,17 +171,17 @@ def _push(data: Path, target: str, report: Callable[[str], None]) -> None:
 
     with open_store(data) as store, ExitStack() as progress:
 
-        def ask(question: str) -> bool:
+        def pair(question: str) -> bool:
             progress.close()  # The bar would hide what is typed.
             return ask_to_pair(question)
 
-        result = sync_to_remote(store, target, progress.enter_context(open_progress("photo")), ask)
+        result = sync_to_remote(store, target, progress.enter_context(open_progress("photo")), pair)
     report("\n".join(format_sync_result(result)))
 
 
 def ask_to_pair(question: str) -> bool:
     """Ask a pairing question. Without a terminal, the answer is no."""
-    return is_interactive() and ask_yes(question)
+    return is_interactive() and ask(f"{question} [y/N]").lower() in ("y", "yes")
 
 
 def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
@@ -313,7 +313,7 @@ def format_pull_result(found: PullResult) -> Iterator[str]:
         yield f"{images} arrived corrupted. On a machine that has an intact copy, run"
         yield "`fieldcam backup` to that folder, or `fieldcam sync` to another remote."
     for (device, reason), logs in _group_rejected(found.refused).items():
-        rows = f"records {logs[0].first} to {logs[-1].last}"
+        rows = f"log entries {logs[0].first} to {logs[-1].last}"
         yield f"Skipped from device {device[:8]}: {rows}; {reason}."
     for log, which in found.partial.items():
         yield f"Skipped from device {log.device[:8]}: {which}."
