@@ -20,6 +20,7 @@ from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
+from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.widgets.basic import KeyFooter, PlainText
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.tui.widgets.scan import DirectionPanel
@@ -79,6 +80,23 @@ def test_screen_and_its_help_fit_the_window(
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
         state = with_step(cluster.state, NextStep.CONFIRM)
         drive(size, script, create=partial(FieldcamApp, data=state.folder))
+
+
+def test_longest_footer_fits(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        await driven.send(with_step(verdict(tmp_path, Status.ACCEPT), NextStep.LEFT))
+        assert {"Check", "Browser", "Sync"} <= set(driven.read("KeyFooter").split())
+        check_nothing_is_cut_off(driven)
+
+    drive(SMALL, script, create=partial(FieldcamApp, data=tmp_path))
+
+
+def test_walk_is_not_blank_before_its_first_state() -> None:
+    async def script(driven: AppDriver) -> None:
+        assert "WORKING" in driven.text and driven.read("#main")
+
+    drive(SMALL, script)
 
 
 def test_longest_band_is_shown_in_full() -> None:
@@ -177,8 +195,8 @@ def test_footer_explains_and_presses_the_key_under_the_pointer(size: tuple[int, 
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         footer = driven.app.screen.query_one(KeyFooter)
-        await driven.pilot.hover(footer, driven.find_in_footer("Undo"))
-        assert footer.tooltip == "Undo the last step"
+        await driven.pilot.hover(footer, driven.find_in_footer("Growth"))
+        assert footer.tooltip == "Growth: thin again?"
         await driven.click(footer, driven.find_in_footer(" ? Help"))
         assert driven.title == "Walk"
         await driven.click(footer, driven.find_in_footer("? Help"))

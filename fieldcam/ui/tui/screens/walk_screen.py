@@ -26,10 +26,11 @@ from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CHECK_GROUP, CheckingPage
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
-from fieldcam.ui.tui.widgets.scan import ScanPanel
+from fieldcam.ui.tui.widgets.scan import NO_FRAME, ScanPanel
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Previewed
 from fieldcam.workflows.walk.previews import LIVE_S
@@ -58,7 +59,7 @@ class WalkScreen(RoutePage, CheckingPage):
         *make_configurable(
             Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
             Binding("c", "check", "Check", tooltip="Check the list"),
-            Binding("u", "undo", "Undo", tooltip="Undo the last step"),
+            Binding("u", "undo", "Undo", show=False, tooltip="Undo the last step"),
             Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
             Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
             MENU_BINDING,
@@ -122,6 +123,11 @@ class WalkScreen(RoutePage, CheckingPage):
         yield CheckPanel(self.appearance)
         yield self._viewfinder_line
         yield PlainText(id="message")
+
+    def on_mount(self) -> None:
+        """Say what the screen waits for, until the first state arrives."""
+        self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", "Opening the visit."))
+        self.query_one(ScanPanel).picture.draw(None, NO_FRAME)
 
     def _start_watchdog(self) -> None:
         if self._watchdog is None:

@@ -43,6 +43,7 @@ SPEEDS = {Speed.FAST: ("▲ fast", "bold $success"), Speed.SLOW: ("▼ slow", "b
 DIGIT_LINES, DIGIT_CELLS = 3, 10
 """The height and the width of a size in large digits."""
 RANGE_CELLS = 17
+NO_FRAME = "Waiting for the camera."
 
 
 class FruitletTable(Table):
@@ -291,7 +292,7 @@ class ScanPanel(Horizontal):
         if view.live is not None:
             main = _add_badge(view.live, band)
             title = "Live"
-        self.picture.draw(main, "Waiting for the camera.")
+        self.picture.draw(main, NO_FRAME)
         set_titles(self._main_panel, title)
         self.query_one("#range", PlainText).update(format_range(view.gauge))
         if view.last is not None:
