@@ -1,5 +1,6 @@
 """The interface between the screens and a walk. Requests return at once, and get messages."""
 
+import math
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
@@ -29,13 +30,17 @@ class Walk(Protocol):
     def shoot(self) -> None:
         """Take one photo, as the camera's shutter button does."""
 
-    def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
+    def set_preview(
+        self, is_on: bool, is_automatic: bool = True, max_gap_s: float = math.inf
+    ) -> None:
         """Start or stop the live preview, with which the walk follows the camera from tag to tag.
 
         Args:
             is_on: Whether to take preview frames.
             is_automatic: Whether to take photos automatically once the aim is good. If false, the
                 walk only guides the aim, and the operator presses the shutter.
+            max_gap_s: The longest mean time between the frames that the screen gets, however far
+                the analysis is behind.
         """
 
     def measure_at(

@@ -6,6 +6,7 @@ immediately. Their outcomes go to one listener, which is called from the walk's 
 only forward them.
 """
 
+import math
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -154,8 +155,8 @@ class LiveWalk:
         shutter = Shutter(store, visit, open_camera, deadline_s, calibration, position)
         analyzer = previews or PreviewProcess(WorkerConfig(None))
         count_waiting = partial(len, self._results.in_progress)
-        feed = PreviewFeed(analyzer, listener, count_waiting, calibration, frame_s)
-        self._capture = CaptureLoop(shutter, feed, another_day, refresh)
+        self._feed = PreviewFeed(analyzer, listener, count_waiting, calibration, frame_s)
+        self._capture = CaptureLoop(shutter, self._feed, another_day, refresh)
         self._capture.start(on_press=self.shoot)
 
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
@@ -174,14 +175,11 @@ class LiveWalk:
         """Take one photo, as the camera's shutter button does."""
         self._submit(self._press)
 
-    def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
-        """Start or stop the live preview, with which the walk follows the camera from tag to tag.
-
-        Args:
-            is_on: Whether to take preview frames.
-            is_automatic: Whether to take photos automatically once the aim is good. If false, the
-                walk only guides the aim, and the operator presses the shutter.
-        """
+    def set_preview(
+        self, is_on: bool, is_automatic: bool = True, max_gap_s: float = math.inf
+    ) -> None:
+        """Start or stop the live preview, as in `Walk.set_preview`."""
+        self._feed.max_gap_s = max_gap_s
         self._submit(lambda machine: machine.set_live(is_on, is_automatic))
 
     def measure_at(

@@ -65,6 +65,10 @@ class PreviewFeed:
         self._shown_guide: Guide | None = None
         self._unshown_frames = 0
         """The number of frames since the last that was shown."""
+        self.max_gap_s = math.inf
+        """As in `Walk.set_preview`."""
+        self._due_s = math.inf
+        """When that gap requires the next frame."""
         self._last_error = ""
         """The last analysis's error message, to recognize a repeat."""
         self._newest: deque[Preview | None] = deque(maxlen=1)
@@ -124,7 +128,10 @@ class PreviewFeed:
             self._moved_s = now_s
         self._unshown_frames += 1
         stride = min(self._count_waiting_views() + 1, MAX_STRIDE)
-        if self._unshown_frames >= stride or frame.cue.guide is not self._shown_guide:
+        is_due = self._unshown_frames >= stride or now_s >= self._due_s
+        if is_due or frame.cue.guide is not self._shown_guide:
+            # A frame rarely comes just when one is due, so the next makes up for the delay.
+            self._due_s = max(min(self._due_s, now_s) + self.max_gap_s, now_s)
             self._shown_guide = frame.cue.guide
             self._unshown_frames = 0
             self._notify(replace(frame, expires_s=now_s + LIVE_S))

@@ -1,5 +1,6 @@
 """Synthetic walk states for screen tests, and a stub walk that records commands."""
 
+import math
 from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
@@ -157,7 +158,9 @@ class StubWalk:
     def shoot(self) -> None:
         self.asked.append(SHOOT)
 
-    def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
+    def set_preview(
+        self, is_on: bool, is_automatic: bool = True, max_gap_s: float = math.inf
+    ) -> None:
         self.preview = ("automatic" if is_automatic else "manual") if is_on else None
 
     def measure_at(

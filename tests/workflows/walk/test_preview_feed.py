@@ -267,3 +267,17 @@ def test_frames_and_then_rings_are_left_out_while_the_analysis_is_behind(
     for frame in frames:
         feed.show(frame)
     assert [frame.cue for frame in shown] == [frames[k].cue for k in indices]
+
+
+@pytest.mark.parametrize("frame_s", [0.125, 0.14])
+def test_screen_gets_its_frame_rate_however_far_the_analysis_is_behind(
+    frame_s: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shown: list[Any] = []
+    feed = PreviewFeed(ScriptedPreviews(), shown.append, lambda: 9)
+    feed.max_gap_s = 0.2
+    times_s = (index * frame_s for index in range(1000))
+    monkeypatch.setattr("fieldcam.workflows.walk.previews.monotonic", lambda: next(times_s))
+    for _ in range(round(10 / frame_s)):
+        feed.show(Previewed(PREVIEW.left, Cue(PreviewResult(), Guide.CIRCLE)))
+    assert len(shown) == pytest.approx(50, abs=1)

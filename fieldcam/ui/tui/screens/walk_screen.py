@@ -38,6 +38,8 @@ from fieldcam.workflows.walk.previews import LIVE_S
 PROBLEM_S = 10.0
 WATCH_EVERY_S = 0.2
 """How often the screen checks that its live picture is current."""
+MAX_MOSAIC_GAP_S = 0.21
+"""A coarse picture can be followed only if it changes over four times a second."""
 NEED_A_PHOTO = ("retake", "correct_tag")
 
 
@@ -158,7 +160,9 @@ class WalkScreen(RoutePage, CheckingPage):
     def on_screen_resume(self) -> None:
         """Start the live preview, and with it the hands-free walk."""
         switches = cast(BaseApp[None], self.app).switches
-        self.walk.set_preview(self._wants_preview, Switch.MANUAL_SHUTTER not in switches)
+        is_automatic = Switch.MANUAL_SHUTTER not in switches
+        max_gap_s = math.inf if self.appearance.image_style.has_pixels else MAX_MOSAIC_GAP_S
+        self.walk.set_preview(self._wants_preview, is_automatic, max_gap_s)
         if self._frame_due_s < math.inf:
             self._start_watchdog()
 
