@@ -80,7 +80,7 @@ class CheckingPage(Page):
         self.cutoff_mm_per_day: float | None = None
         """The block's provisional cutoff on the day that is shown, if it has one."""
         self._cutoff_for: tuple[object, date | None] = None, None
-        """The season and the day of the last request for that."""
+        """The route's stops and the day of the last request for that. A move changes neither."""
         self._last_press: tuple[Control | None, float] = None, -math.inf
         self._button_changed_s = -math.inf
         self._has_digits = False
@@ -99,8 +99,8 @@ class CheckingPage(Page):
 
         if day != self._cutoff_for[1]:
             self.cutoff_mm_per_day = None
-        if (state.season, day) != self._cutoff_for:
-            self._cutoff_for = state.season, day
+        if (state.route.stops, day) != self._cutoff_for:
+            self._cutoff_for = state.route.stops, day
             self.load_in_background(partial(estimate_cutoff, state.season, day), show, "cutoff")
 
     def show_viewfinder(self, status: str) -> None:
