@@ -12,6 +12,7 @@ from fieldcam.errors import InputError
 from fieldcam.season.commands.blocks import is_out_of_season
 from fieldcam.storage.journal.season import Block, Season
 from fieldcam.storage.store.store import StoreReader
+from fieldcam.storage.store.tables import load_route
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,9 +47,9 @@ class OtherBlocks:
             is_old = 0 < block.season < day.year - 1
             if block.id == own.id or is_old:
                 continue
-            season = store.load_season(block.id)
-            if not is_out_of_season(day, season.visits):
-                routes[block] = frozenset(season.route)
+            tags, visit_days = load_route(store, block)
+            if not is_out_of_season(day, visit_days):
+                routes[block] = frozenset(tags)
         return cls(routes)
 
     def list_tags(self, own: Season) -> frozenset[int]:

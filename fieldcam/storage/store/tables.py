@@ -5,7 +5,7 @@
 
 import logging
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import date
 from hashlib import sha256
 from pathlib import Path
@@ -18,7 +18,7 @@ from fieldcam.storage.formats.output import round_optional
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Block, Capture, Visit
 from fieldcam.storage.store.seasons import StoredSeason, compute_checksum, get_code_version
-from fieldcam.storage.store.store import Store, open_store
+from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.types import Action, DataKind, DetectionRef
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.serialization import dump_json
@@ -27,6 +27,7 @@ LIST_SEPARATOR = "; "
 """The separator between several values in one cell."""
 
 Row = dict[str, object]
+_StampedRoute = tuple[str, tuple[int, ...], tuple[date, ...]]
 
 
 def _declare(**columns: type) -> dict[str, type]:
@@ -221,7 +222,22 @@ def update_tables(
             tried = stamp
 
 
-def _compute_stamp(store: Store, block: Block) -> str:
+def load_route(store: StoreReader, block: Block) -> tuple[tuple[int, ...], tuple[date, ...]]:
+    """Return a block's tags and the days of its visits.
+
+    Folding a season takes half a second, so they are stored with the block's tables.
+    """
+    sql = "SELECT value FROM progress WHERE name = ?"
+    for row in store.journal.query(sql, f"route of {block.id}"):
+        with suppress(msgspec.DecodeError):  # Another program may have changed the row.
+            stamp, tags, days = msgspec.json.decode(str(row["value"]), type=_StampedRoute)
+            if stamp == _compute_stamp(store, block):
+                return tags, days
+    season = store.load_season(block.id)
+    return season.route, tuple(season.visits)
+
+
+def _compute_stamp(store: StoreReader, block: Block) -> str:
     versions = [store.journal.get_block_version(member) for member in block.members]
     return _hash(block, versions, get_code_version())
 
@@ -277,6 +293,8 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
         _replace(store.database, rows, "block_id = ?", block)
         progress = stamp if is_complete else ""
         store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
+        route = msgspec.json.encode((stamp, season.route, tuple(season.visits))).decode()
+        store.database.execute("REPLACE INTO progress VALUES (?, ?)", [f"route of {block}", route])
 
     store.transact(finish)
 

@@ -128,7 +128,6 @@ class LiveWalk:
         """The season for which the tables were last updated."""
         self._foreign_tag: ForeignTag | None = None
         """As in `WalkState`."""
-        self._inbox.put(self._load_other_blocks)
 
         # The analysis, which starts with the captures that are still pending.
         refresh = self.refresh
@@ -144,6 +143,7 @@ class LiveWalk:
             calibration,
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
+        self._inbox.put(self._load_other_blocks)
 
         # The services that run alongside the walk.
         self._verifier = BackgroundVerifier(store.folder.path, listener)
@@ -226,6 +226,8 @@ class LiveWalk:
         self._gps.close()
 
     def _load_other_blocks(self) -> None:
+        """Load the other blocks' tags, which takes seconds if their tables are outdated."""
+        self._call_reporting_storage_error(self._publish)
         now = self._visit.now
         self._visit.other_blocks = OtherBlocks.load(self._store, now.season.block, now.day)
 

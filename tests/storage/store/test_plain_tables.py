@@ -15,6 +15,7 @@ from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair,
 import fieldcam
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
+from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import (
     BlockCreated,
     BlockMerged,
@@ -30,7 +31,7 @@ from fieldcam.storage.journal.events import (
 )
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
-from fieldcam.storage.store.tables import TABLES, update_tables
+from fieldcam.storage.store.tables import TABLES, load_route, update_tables
 from fieldcam.workflows.walk.messages import Done
 
 SIZES = "SELECT date, tag, number, diameter_mm, rate_mm_per_day FROM fruitlets ORDER BY 1, 2, 3"
@@ -176,3 +177,17 @@ def test_clusters_that_one_entry_describes_get_their_own_lists(tmp_path: Path) -
         update_tables(store)
         found = select(store, "SELECT tag, diameter_mm FROM fruitlets ORDER BY tag")
     assert found == [(tag, tag) for tag in made.tags]
+
+
+def test_route_is_read_without_a_fold_until_its_block_changes(tmp_path: Path) -> None:
+    day = date(2026, 5, 20)
+    with small_store(tmp_path) as store:
+        block_id = store.ensure_block(events.BlockCreated("North"))
+        store.ensure_visit(block_id, day)
+        store.append(events.TagAssigned(block_id, 8, "1"))
+        (block,) = store.load_catalog().blocks
+        update_tables(store)
+        with patch.object(type(store), "load_season", side_effect=AssertionError):
+            assert load_route(store, block) == ((8,), (day,))
+        store.append(events.TagAssigned(block_id, 9, "1"))
+        assert load_route(store, block) == ((8, 9), (day,))
