@@ -17,8 +17,6 @@ from textual.strip import Strip
 from fieldcam.types import ImageU8
 
 HALF_BLOCK = "▀"
-TRUE_COLORS = 128
-"""The size of a photo's own palette. Twice as many take twice as long, and look the same."""
 GRAYS = {
     ColorSystem.EIGHT_BIT: tuple(range(232, 256)),
     ColorSystem.STANDARD: (0, 8, 7, 15),
@@ -45,7 +43,7 @@ class Mosaic:
         """Convert a (2 * rows, columns, 3) RGB image. Without true color, it becomes gray."""
         photo = Image.fromarray(image)
         if system is ColorSystem.TRUECOLOR:
-            reduced = photo.quantize(TRUE_COLORS)
+            reduced = photo.quantize(method=Image.Quantize.FASTOCTREE)
             channels = np.reshape(reduced.getpalette() or (), (-1, 3)).tolist()
             palette = [Color.from_rgb(*rgb) for rgb in channels]
             indices = np.asarray(reduced, int)

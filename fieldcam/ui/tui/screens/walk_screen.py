@@ -38,8 +38,8 @@ from fieldcam.workflows.walk.previews import LIVE_S
 PROBLEM_S = 10.0
 WATCH_EVERY_S = 0.2
 """How often the screen checks that its live picture is current."""
-MAX_MOSAIC_GAP_S = 0.21
-"""A coarse picture can be followed only if it changes over four times a second."""
+MAX_MOSAIC_GAP_S = 0.235
+"""A coarse picture must change four times a second to be followed. More would delay the keys."""
 NEED_A_PHOTO = ("retake", "correct_tag")
 
 
