@@ -65,7 +65,7 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
             'note = "ctrl+p"',
             "note keeps its default key because Ctrl+P is used for Search for commands.",
         ),
-        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Confirm."),
+        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Confirm list."),
         ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to quit."),
         ("\n\nundo = ", 'keys.toml: Line 3 must look like retake = "f5".'),
         ("[keys]", "Line 1 must look like"),
