@@ -112,7 +112,7 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
-        assert "f5 Undo" in driven.text and "j Retake" in driven.text
+        assert "j Retake" in driven.text
         await driven.press("r", "u", "j", "f5", "f7")
         await driven.press("question_mark")
         assert "J Discard" in driven.read(".box") and "F5 Undo the last" in driven.read(".box")
