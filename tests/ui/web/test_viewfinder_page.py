@@ -21,6 +21,7 @@ from textual._context import active_app
 
 from fieldcam.errors import StorageFullError
 from fieldcam.report.photos import Crop
+from fieldcam.storage.journal import events
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.types import AnalysisResult, Detection, Flag, Presence, SavedCapture
 from fieldcam.types.serialization import EncodedResult
@@ -278,8 +279,6 @@ def test_retake_asks_first_and_can_be_undone(walk: WalkHarness) -> None:
 def test_picture_is_live_and_an_unsaved_photo_is_reported(walk: WalkHarness) -> None:
     async def use() -> None:
         async with open_chromium() as page, run_app(walk, page):
-            for label in ("More", "Skip", "Wasps"):
-                await tap(page, label)
             await wait_for_band(page, "Aim at tag 12")
             for gray in (150, 240):
                 walk.camera.next_preview = make_preview(np.full((90, 120), gray, np.uint8))
@@ -293,6 +292,7 @@ def test_picture_is_live_and_an_unsaved_photo_is_reported(walk: WalkHarness) -> 
                 await wait_for_band(page, "NOT SAVED")
             await check_layout(page)
 
+    walk.store.append(events.Moved(walk.visit, 12))
     asyncio.run(use())
 
 
