@@ -215,10 +215,6 @@ class FeatureAccessError(DeviceError):
     """A feature cannot currently be read, set or executed as requested."""
 
 
-class GpsError(DeviceError):
-    """A GPS receiver sent invalid data."""
-
-
 class StorageError(FieldcamError):
     """The data folder cannot be read or written."""
 

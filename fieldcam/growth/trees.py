@@ -8,7 +8,6 @@ from scipy.special import gammaincinv
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Counts, Forecast, count_states
-from fieldcam.types import TreeLocation
 
 DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.
@@ -34,19 +33,16 @@ class TreeForecast:
     """None without a bloom count, or if the tree was not measured."""
     sizes_mm: tuple[float, ...]
     """The sorted diameters of the fruitlets present on the later visit."""
-    location: TreeLocation | None
-    """None if the tree's position is not known."""
 
 
 def compute_tree_forecasts(
-    forecast: Forecast, plans: Mapping[str, CropPlan], locations: Mapping[str, TreeLocation]
+    forecast: Forecast, plans: Mapping[str, CropPlan]
 ) -> tuple[TreeForecast, ...]:
     """Sum a block's forecast by tree, in the order of the trees' tags.
 
     Args:
         forecast: The forecast of the block.
         plans: The bloom count and target of each tree, by its label.
-        locations: The position of each tree, by its label.
     """
     tags_of: dict[str, list[int]] = {}
     for tag in sorted(forecast.baseline.clusters & forecast.block.tree_of.keys()):
@@ -72,10 +68,7 @@ def compute_tree_forecasts(
                 interval_pct = min(scale * low, 100.0), min(scale * high, 100.0)
         ends = filter(None, (forecast.end.sighting(fruitlet.fruitlet) for fruitlet in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
-        location = locations.get(label)
-        trees.append(
-            TreeForecast(label, len(tags), counts, set_pct, interval_pct, crop, sizes_mm, location)
-        )
+        trees.append(TreeForecast(label, len(tags), counts, set_pct, interval_pct, crop, sizes_mm))
     return tuple(trees)
 
 

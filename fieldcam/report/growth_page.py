@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 
 from fieldcam._util.text import format_count
 from fieldcam.growth.forecast import UncertainMatch
-from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.report.page import (
     Html,
@@ -23,7 +22,6 @@ from fieldcam.report.page import (
 )
 from fieldcam.report.plots import plot_rate_histogram, plot_trend
 from fieldcam.report.summary import ClusterSummary, CropVerdict, ForecastSummary
-from fieldcam.report.tree_map import plot_tree_map
 
 VERDICT_CLASSES = {
     CropVerdict.TOO_MANY: "bad",
@@ -47,7 +45,7 @@ def render_forecast_page(summary: ForecastSummary) -> str:
             tone=VERDICT_CLASSES[summary.advice.verdict],
             summary=summary,
         ),
-        side_by_side(_trend_section(summary), _rate_section(summary), _tree_section(summary.trees)),
+        side_by_side(_trend_section(summary), _rate_section(summary)),
         _list_section("What was read", summary.reading_lines),
         collapsed(
             "Details: warnings, counts, assumptions, clusters and method",
@@ -102,17 +100,6 @@ def _rate_section(summary: ForecastSummary) -> Html:
         f" {summary.counts.fallen} dropped and {summary.counts.not_seen} without a growth rate."
     )
     return section("Growth rates", figure(plot_rate_histogram(summary.rates), caption))
-
-
-def _tree_section(trees: Sequence[TreeForecast]) -> Html:
-    """Return the section with the map of fruit per tree, or empty HTML without a map."""
-    plot = plot_tree_map(trees)
-    if plot is None:
-        return Html("")
-    caption = "Darker trees have a heavier predicted crop. A single tree's figure is rough."
-    if unplaced := [tree.label for tree in trees if tree.location is None]:
-        caption += f" Location unknown: {', '.join(unplaced)}."
-    return section("By tree", figure(plot, caption))
 
 
 def _match_section(matches: Sequence[UncertainMatch]) -> Html:

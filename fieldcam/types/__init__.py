@@ -53,7 +53,6 @@ from fieldcam.types.images import (
     StereoPair,
     WorkingRange,
 )
-from fieldcam.types.positions import GeoPoint, GpsStatus, Position, TreeLocation
 from fieldcam.types.results import (
     HIGHEST_TAG_ID,
     RESULT_SCHEMA_VERSION,

@@ -59,7 +59,7 @@ def run_trial(source: SizeSource, problem: Problem, clusters: int, seed: int) ->
     if crop is None:
         return Trial(False, False, is_question, True)
     plans = dict.fromkeys(block.observed.tree_of.values(), plan)
-    trees = (tree.crop for tree in compute_tree_forecasts(report.forecast, plans, {}))
+    trees = (tree.crop for tree in compute_tree_forecasts(report.forecast, plans))
     intervals = [each.interval90_fruit for each in (crop, *trees) if each is not None]
     is_covered, *of_trees = (low <= truth <= high for low, high in filter(None, intervals))
     is_given = advice.code is not RecommendationCode.NONE

@@ -112,7 +112,7 @@ def test_trees_add_up_to_the_scaled_block_and_the_set_stays_a_percentage() -> No
     block = replace(make_block([12] * 20), tree_of=dict.fromkeys(range(CLUSTERS), "1"))
     assumptions = Assumptions().with_answers(Assumption.DIFFERENCE_AVERAGE)
     forecast = compute_forecast(block, plan=PLAN, assumptions=assumptions)
-    (tree,) = compute_tree_forecasts(forecast, {"1": PLAN}, {})
+    (tree,) = compute_tree_forecasts(forecast, {"1": PLAN})
     assert tree.crop is not None and tree.crop.fruit == pytest.approx(360)
     assert forecast.set_pct == tree.set_pct == 100
 

@@ -165,7 +165,7 @@ def test_imputed_fruitlets_widen_the_interval_of_a_tree() -> None:
     def compute_width(third: dict[int, Known]) -> float:
         block = make_half_set_block(SizeSource.CALIPERS, third)
         forecast = compute_forecast(replace(block, tree_of=dict.fromkeys(range(5), "1")))
-        (tree,) = compute_tree_forecasts(forecast, {"1": CropPlan(100)}, {})
+        (tree,) = compute_tree_forecasts(forecast, {"1": CropPlan(100)})
         assert tree.crop is not None and tree.crop.interval90_fruit is not None
         return float(np.ptp(tree.crop.interval90_fruit))
 

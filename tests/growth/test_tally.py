@@ -191,7 +191,7 @@ def test_trees_add_up_and_the_order_of_the_rows_changes_nothing() -> None:
     assert (
         compute_forecast(replace(block, fruitlets=tuple(shuffled)), plan=PLAN).crop == forecast.crop
     )
-    (tree,) = compute_tree_forecasts(forecast, {"1": PLAN}, {})
+    (tree,) = compute_tree_forecasts(forecast, {"1": PLAN})
     assert tree.crop is not None and tree.crop.fruit == pytest.approx(forecast.fruit_per_tree)
     assert tree.set_pct == pytest.approx(forecast.set_pct)
 

@@ -6,7 +6,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from mapped_trees import ROWS
 from support.evaluated_block import FOUND, render_comparison
 from support.factories.blocks import Measuring, measured_block
 
@@ -34,9 +33,7 @@ onload = () => {
 
 def growth() -> str:
     record = measured_block(BlockPlan.plan(5, 12), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1)
-    return render_forecast_page(
-        summarize_forecast(compute_growth_report(record), trees=tuple(ROWS))
-    )
+    return render_forecast_page(summarize_forecast(compute_growth_report(record)))
 
 
 def browsed(page: Path, *options: str) -> str:
@@ -93,7 +90,7 @@ def test_the_forecast_of_fifty_clusters_prints_on_one_page(tmp_path: Path) -> No
     found = compute_growth_report(record, plan=CropPlan(70, 100, 14))
     page, printed = tmp_path / "page.html", tmp_path / "page.pdf"
     page.write_text(
-        render_forecast_page(summarize_forecast(found, trees=tuple(ROWS), simulated=True)),
+        render_forecast_page(summarize_forecast(found, simulated=True)),
         encoding="utf-8",
     )
     browsed(page, f"--print-to-pdf={printed}")

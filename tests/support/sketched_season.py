@@ -29,10 +29,8 @@ from fieldcam.types import (
     Answer,
     DataKind,
     EntryId,
-    GeoPoint,
     PlannedRoute,
     PlannedStop,
-    Position,
     Setting,
     SizeSource,
 )
@@ -57,10 +55,6 @@ FROST_DAY = 5.0
 """The frost occurs during the night before this day."""
 LOW_TREES = 3
 """The number of trees at the end of the row that are in a frost pocket."""
-GATE = GeoPoint(42.2531, -72.3601)
-PER_ROW, STEP_M, BETWEEN_ROWS_M = 5, 14.0, 20.0
-"""The tagged trees per row, their spacing, and the distance between sampled rows."""
-GPS_ERROR_M = 1.5
 _KILLED_FRACTION = 0.6
 BLOCK = BlockCreated("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
 GIRTHS_MM = (128, 141, 133, 126, 145, 138, 122, 130, 137, 119)
@@ -98,15 +92,6 @@ def plan_block() -> BlockPlan:
     clusters = [_apply_frost(each) if at >= low else each for at, each in enumerate(block.clusters)]
     clusters[UNDECIDED] = _drop_smallest(block.clusters[UNDECIDED])
     return replace(block, clusters=tuple(clusters))
-
-
-def simulate_position(cluster_index: int, visit: int) -> Position:
-    """Return a simulated GPS position whose error is correlated within a visit."""
-    row, along = divmod(cluster_index // PER_TREE, PER_ROW)
-    drift, own = (np.random.default_rng([SEED, visit, *of]) for of in ((), (cluster_index,)))
-    errors = GPS_ERROR_M * drift.standard_normal(2) + 0.5 * own.standard_normal(2)
-    at = GATE.translate(BETWEEN_ROWS_M * row + errors[0], STEP_M * along + errors[1])
-    return Position(at.latitude_deg, at.longitude_deg, accuracy_m=2.5, age_s=0.4)
 
 
 def _apply_frost(plan: ClusterPlan) -> ClusterPlan:
@@ -237,7 +222,6 @@ class _SeasonWriter:
             tag_expected=tag_id,
             shutter=self._clock(),
             calibration=self._camera,
-            position=simulate_position(taken.cluster, taken.visit),
         ).key
         encoded = parse_result(sketch.content)
         store.save_result(capture, encoded, 0.0)

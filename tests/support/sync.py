@@ -17,10 +17,7 @@ from fieldcam.storage.sync.push import PushProgress, push_folder
 from fieldcam.storage.sync.remotes import open_inbox, open_remote
 from fieldcam.storage.sync.state import trust_office
 from fieldcam.storage.sync.status import SyncStatus, compute_sync_status
-from fieldcam.types import Position
 from support.walks.stored import SteppingClock, StoredWalk, select, small_store
-
-POSITION = Position(42.2531, -72.3601, 2.5, 0.4)
 
 
 def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
@@ -51,7 +48,7 @@ class Laptop:
         with self.opened() as store:
             made = StoredWalk(store, self._seeds)
             visit = made.visit(days_later)
-            return [made.accept(visit, tag, position=POSITION) for tag in tags]
+            return [made.accept(visit, tag) for tag in tags]
 
     def send(self, target: Path | str) -> list[PushProgress]:
         with self.opened() as store:

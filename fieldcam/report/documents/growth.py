@@ -1,10 +1,9 @@
-"""The JSON document of `fieldcam growth --json`, and the GeoJSON (RFC 7946) tree map."""
+"""The JSON document of `fieldcam growth --json`."""
 
-from collections.abc import Iterable
 from dataclasses import asdict, fields
 
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.forecast import Forecast, FruitletForecast
+from fieldcam.growth.forecast import FruitletForecast
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.tally import Tally
@@ -18,37 +17,11 @@ from fieldcam.report.summary import (
 from fieldcam.storage.formats.output import Json, round_optional
 from fieldcam.storage.spreadsheets.summary import TableSummary
 
-DEGREE_DIGITS = 7
-"""Seven decimal places resolve about one centimeter."""
-
-
-def task_map(forecast: Forecast, trees: Iterable[TreeForecast], simulated: bool) -> Json:
-    """Return a GeoJSON point for each located tree, for a sprayer's task map or QGIS."""
-    about = {
-        "block": forecast.block.name,
-        "from": str(forecast.start.first),
-        "to": str(forecast.end.first),
-        "simulated": simulated,
-    }
-    return {
-        "type": "FeatureCollection",
-        "features": [
-            {
-                "type": "Feature",
-                "geometry": {"type": "Point", "coordinates": tree_coordinates(tree)},
-                "properties": about | tree_properties(tree),
-            }
-            for tree in trees
-            if tree.location is not None
-        ],
-    }
-
 
 def tree_properties(tree: TreeForecast) -> Json:
     """Return a tree's properties as plain values, with None for unknown ones."""
     sizes = tree.sizes_mm
     crop = tree.crop
-    location = tree.location
     low, high = (None, None) if crop is None else crop.interval90_fruit or (None, None)
     return {
         "tree": tree.label,
@@ -63,18 +36,7 @@ def tree_properties(tree: TreeForecast) -> Json:
         "target_fruit_per_tree": None
         if crop is None
         else round_optional(crop.plan.target_fruit, 1),
-        "captures": 0 if location is None else location.captures,
-        "accuracy_m": None if location is None else round_optional(location.accuracy_m, 1),
-        "spread_m": None if location is None else round_optional(location.spread_m, 1),
     }
-
-
-def tree_coordinates(tree: TreeForecast) -> list[float] | None:
-    """Return a tree's longitude and latitude, or None if its location is unknown."""
-    if tree.location is None:
-        return None
-    location = tree.location.longitude_deg, tree.location.latitude_deg
-    return [round(degrees, DEGREE_DIGITS) for degrees in location]
 
 
 def growth_document(summary: ForecastSummary) -> Json:
@@ -113,10 +75,7 @@ def growth_document(summary: ForecastSummary) -> Json:
             {"tag": cluster.tag_id, "tree": cluster.tree, **asdict(cluster.counts)}
             for cluster in summary.clusters
         ],
-        "trees": [
-            tree_properties(tree) | {"coordinates": tree_coordinates(tree)}
-            for tree in summary.trees
-        ],
+        "trees": [tree_properties(tree) for tree in summary.trees],
         "fruitlets": [_fruitlet(fruitlet) for fruitlet in summary.fruitlets],
     }
 

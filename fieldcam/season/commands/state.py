@@ -17,7 +17,6 @@ from fieldcam.types import (
     AnalysisResult,
     Detection,
     EntryId,
-    GpsStatus,
     RoutePosition,
     SavedCapture,
     ScanState,
@@ -168,8 +167,6 @@ class WalkState:
     """Nonfatal warnings from opening the camera."""
     uncalibrated: str = ""
     """The reason why captures are saved but not analyzed. Empty if they are analyzed."""
-    gps: GpsStatus | None = None
-    """The GPS status, or None if there is no receiver."""
     analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
     unreadable: tuple[EntryId, ...] = ()
     """The current cluster's captures whose result is missing or corrupted."""

@@ -21,7 +21,6 @@ from fieldcam.types.fruitlet_lists import FruitletList
 
 FRUITLET_COLUMNS = (
     "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
-    "latitude_deg", "longitude_deg", "accuracy_m",
     "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "notes",
     "fruitlet", "detection", "in_target", "is_struck", "marks",
     "diameter_mm", "sd_mm", "measured_by", "calipers_mm",

@@ -18,16 +18,13 @@ from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.storage.journal.lists import ClusterLists, select_scans
-from fieldcam.storage.journal.season import Scan, Season
+from fieldcam.storage.journal.season import Scan
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import BlockRecord, ClusterCount, EntryId, Position, ScanState, TreeLocation
+from fieldcam.types import BlockRecord, ClusterCount, EntryId, ScanState
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
 from fieldcam.types.videos import PHONE_NOTICE
-
-MAX_SPREAD_M = 30.0
-"""A larger spread means that the positions are wrong or belong to different trees."""
 
 Progress = Callable[[Iterable[int], int], Iterable[int]]
 """Passes the clusters' tags through while showing progress. The second argument is their number."""
@@ -74,7 +71,7 @@ def forecast_block(
         for tree, settings in zip(season.trees, tree_settings, strict=False)
     }
     known = {tree: plan for tree, plan in plans.items() if plan is not None}
-    trees = compute_tree_forecasts(report.forecast, known, _locate_trees(season))
+    trees = compute_tree_forecasts(report.forecast, known)
     strips = None
     if with_strips:
         from fieldcam.season.queries.strips import render_strips
@@ -229,22 +226,6 @@ def _iter_notes(season: StoredSeason) -> Iterator[str]:
     for name in dict.fromkeys(file.name for file in used if file):
         if check := season.catalog.find_accuracy_check(name):
             yield f"Camera accuracy check: {check.label}."
-
-
-def _locate_trees(season: Season) -> dict[str, TreeLocation]:
-    """Return each tree's location by its good captures, unless they scatter too far."""
-    positions: dict[str, list[Position]] = {}
-    for capture in season.captures.values():
-        tree = None if capture.tag_id is None else season.tree_of.get(capture.tag_id)
-        if tree and capture.taken.position and capture.may_be_used and not capture.is_discarded:
-            positions.setdefault(tree, []).append(capture.taken.position)
-    locations = {
-        tree: TreeLocation.from_positions(tree_positions)
-        for tree, tree_positions in positions.items()
-    }
-    return {
-        tree: location for tree, location in locations.items() if location.spread_m <= MAX_SPREAD_M
-    }
 
 
 def write_block_report(

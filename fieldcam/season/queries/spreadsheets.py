@@ -145,7 +145,7 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Fore
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
     sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
-    trees = compute_tree_forecasts(report.forecast, {}, {})
+    trees = compute_tree_forecasts(report.forecast, {})
     return summarize_forecast(report, table.notes, trees=trees, table=table.summary)
 
 

@@ -26,7 +26,6 @@ from fieldcam.types import (
     Detection,
     Exposure,
     PixelFormat,
-    Position,
     Setting,
     Status,
 )
@@ -432,7 +431,6 @@ class Captured(VisitEvent, frozen=True):
     """The logical time of the request. A key that was pressed during the exposure is later."""
     calibration: StoredFile | None = None
     """None means the one that is current when the capture is analyzed, unless it is a phone's."""
-    position: Position | None = None
     source: Text | None = None
     """The original path of an imported pair."""
     pass_id: Count | None = None
@@ -445,13 +443,8 @@ class Captured(VisitEvent, frozen=True):
     """The size of the tags as it was measured for this capture's import, if it was."""
 
     def __post_init__(self) -> None:
-        """Reject an impossible date or GPS position, and a phone view without pass or attitude."""
+        """Reject an impossible date, and a phone view without pass or attitude."""
         check_year(self.exposure.taken_at)
-        position = self.position
-        if position is not None:
-            is_off_globe = abs(position.latitude_deg) > 90 or abs(position.longitude_deg) > 180
-            if is_off_globe or position.accuracy_m <= 0:
-                raise ValueError("the position is impossible")
         has_attitude = self.frame is not None and self.frame.attitude_deg is not None
         if self.is_phone and (self.pass_id is None or not has_attitude):
             raise ValueError("a phone's view lacks its pass")

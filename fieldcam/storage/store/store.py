@@ -51,7 +51,7 @@ from fieldcam.storage.store.identity import find_last_pushed, identify, read_own
 from fieldcam.storage.store.journal import Journal, Reconciled, VerifiedEntry
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.signing import SignedEntry
-from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture, SideBySideFrame
+from fieldcam.types import DataKind, EntryId, RawPair, SavedCapture, SideBySideFrame
 from fieldcam.types.serialization import EncodedResult
 
 READER_TIMEOUT_S = 1.0
@@ -381,7 +381,6 @@ class Store(StoreReader):
         tree: str | None = None,
         requested_at: int | None = None,
         calibration: events.StoredFile | None = None,
-        position: Position | None = None,
         shutter: Moment | None = None,
     ) -> SavedCapture:
         """Durably save a raw pair. `shutter` is its time, and `Captured` describes the rest."""
@@ -393,7 +392,7 @@ class Store(StoreReader):
         )
         taken = replace(taken, tree=tree, requested_at=requested_at)
         taken = replace(taken, pass_id=pass_id, is_followed=is_followed)
-        return self.add_capture(replace(taken, calibration=calibration, position=position), shutter)
+        return self.add_capture(replace(taken, calibration=calibration), shutter)
 
     def add_capture(self, taken: events.Captured, shutter: Moment | None = None) -> SavedCapture:
         """Record a capture whose files are already saved, and return their paths."""

@@ -49,11 +49,10 @@ TABLES = {
     "captures": _declare(
         tree=str, tag=int, view=int, taken_at=str, operator=str, verdict=str, reasons=str,
         decision=str, notes=str, tag_expected=int, tag_read=int, failure=str, retake_of=str,
-        latitude_deg=float, longitude_deg=float, accuracy_m=float, method=str, stereo=str,
-        software_version=str, duration_ms=float, pixel_format=str, left_serial=str,
-        right_serial=str, left_timestamp_ns=int, right_timestamp_ns=int, trigger_ordinal=int,
-        simulated=bool, source=str, calibration=str, left_file=str, right_file=str, result=str,
-        capture=str,
+        method=str, stereo=str, software_version=str, duration_ms=float, pixel_format=str,
+        left_serial=str, right_serial=str, left_timestamp_ns=int, right_timestamp_ns=int,
+        trigger_ordinal=int, simulated=bool, source=str, calibration=str, left_file=str,
+        right_file=str, result=str, capture=str,
     ),
     "visits": _declare(clusters=int, captures=int, calipered=int),
     "corrections": _declare(
@@ -122,7 +121,6 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
     """Return a capture's row. The columns that are unknown are left out."""
     taken = capture.taken
     result = capture.result
-    position = capture.taken.position
     row: Row = _locate(season, capture.day, capture.tag_id) | msgspec.to_builtins(taken.exposure)
     row |= {
         "view": taken.view,
@@ -139,10 +137,6 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
         "right_file": taken.right.name,
         "capture": capture.id,
     }
-    if position is not None:
-        row["latitude_deg"] = round(position.latitude_deg, 7)
-        row["longitude_deg"] = round(position.longitude_deg, 7)
-        row["accuracy_m"] = round(position.accuracy_m, 1)
     if result is not None:
         row |= {"verdict": result.status.value, "reasons": LIST_SEPARATOR.join(result.reasons)}
         row |= {"tag_read": result.tag_read, "method": result.method, "stereo": result.stereo}

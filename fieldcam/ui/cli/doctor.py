@@ -37,8 +37,6 @@ if TYPE_CHECKING:
 MIN_FREE_GB = 3.0
 """A day's walk of 70 clusters takes about 2 GB of raw images."""
 SUPPORTED_MACHINES = (("Linux", "x86_64"), ("Windows", "AMD64"), ("Darwin", "arm64"))
-GPS_TIMEOUT_S = 8.0
-"""The time that a GPS receiver gets to report a position or an error."""
 
 
 def doctor(*, as_json: Json = False, data: DataFolder = None) -> None:
@@ -71,7 +69,6 @@ def run_checks(data: Path) -> Iterator[Check]:
         yield from check_genicam()
     yield check_sound()
     yield check_sleep()
-    yield from check_gps()
 
 
 def _check_machine() -> Check:
@@ -297,22 +294,3 @@ def _check_camera(camera: AttachedCamera) -> Check:
             "camera", Health.WARNING, f"{name}: {SPEED_LABELS[camera.speed]}; {SLOW_LINK_HINT}"
         )
     return Check("camera", Health.GOOD, f"{name}: {SPEED_LABELS[camera.speed]}")
-
-
-def check_gps() -> Iterator[Check]:
-    """Check the GPS receiver, if there is one."""
-    from fieldcam.camera.gps import Receiver, find_receiver
-
-    if (source := find_receiver(os.environ)) is None:
-        return
-    receiver = Receiver(source)
-    until_s = perf_counter() + GPS_TIMEOUT_S
-    found = receiver.status()
-    while found.position is None and not found.error and perf_counter() < until_s:
-        sleep(0.1)
-        found = receiver.status()
-    receiver.close()
-    if found.position is None:
-        yield Check("gps", Health.WARNING, found.error or "the receiver has not responded yet")
-    else:
-        yield Check("gps", Health.GOOD, found.position.label)

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     FileBuilder = Callable[[Iterable[tuple[ReviewedCapture, ImageU8]]], Iterator[tuple[str, bytes]]]
 
 CSV_REASON = "the table is written as CSV"
-GEOJSON_REASON = "the map is written as GeoJSON"
 NOTHING_TO_EXPORT = "no accepted photo, so there is nothing to export"
 
 
@@ -96,37 +95,6 @@ def export_wide(out: Path, /, *, block: OneBlock = None, data: DataFolder = None
         f"Wrote {format_count(len(record.fruitlets), 'fruitlet')} of block {record.name} to"
         f" {out}. Read it with `fieldcam growth --calipers {out}`."
     )
-
-
-@app.command(name="geojson")
-def export_geojson(out: Path, /, *, block: OneBlock = None, data: DataFolder = None) -> None:
-    """Export trees for a task map, with fruit set, sizes and verdict.
-
-    Args:
-        out: The GeoJSON file to write.
-    """
-    import json
-
-    from fieldcam._util.atomic import check_new_target, write_target
-    from fieldcam.report.documents.growth import task_map
-    from fieldcam.season.queries.forecast import forecast_block
-
-    check_new_target(out, ".geojson", GEOJSON_REASON)
-    found = forecast_block(_load_measured_season(block, data))
-    trees = found.trees
-    name = found.block_name
-    unplaced = [tree.label for tree in trees if tree.location is None]
-    if len(unplaced) == len(trees):
-        raise InputError(
-            f"No tree in block {name} has a known position, so there is no map to write.",
-            "Photos get a position when a GPS receiver is plugged in.",
-        )
-    document = task_map(found.report.forecast, trees, found.simulated)
-    write_target(out, json.dumps(document, indent=1, allow_nan=False).encode())
-    placed = format_count(len(trees) - len(unplaced), "tree")
-    narrate(f"Wrote {placed} of block {name} to {out}.")
-    if unplaced:
-        narrate(f"Omitted trees without a known position: {', '.join(unplaced)}.")
 
 
 def _load_measured_season(block: str | None, data: Path | None) -> StoredSeason:

@@ -2,8 +2,7 @@
 
 import asyncio
 import math
-import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 from functools import partial
@@ -16,7 +15,6 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from fieldcam.camera.autocapture.machine import PassEnded
-from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
 from fieldcam.errors import FieldcamError
 from fieldcam.season.commands.state import WalkState
@@ -354,7 +352,7 @@ def run_demo(
     With `is_season`, the folder at `path` already has both visits, and the app opens on the advice.
     """
     with open_with_tables(path, DataKind.SIMULATED) as store, open_office(path) as office:
-        lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
+        lines = run_startup_check(store)
         run = DemoRun(store, networks, office)
         if is_season:
             run.resume_season()
@@ -370,9 +368,3 @@ def run_demo(
             data=path,
             viewfinder=viewfinder,
         )
-
-
-def iter_gps_notices(environ: Mapping[str, str]) -> Iterator[str]:
-    """Yield a notice if a GPS receiver is configured, because it is ignored here."""
-    if environ.get(GPS_VARIABLE, "").strip().lower() not in ("", "none"):
-        yield f"{GPS_VARIABLE} is ignored because a video was not taken at the receiver's position."

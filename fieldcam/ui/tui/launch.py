@@ -1,12 +1,10 @@
 """Startup of the app on this machine's camera and data folder, with recovery if needed."""
 
-import os
 from collections.abc import Sequence
 from functools import cache, partial
 from pathlib import Path
 
 from fieldcam.camera.discovery import CameraFinder
-from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.log import camera_log
 from fieldcam.errors import (
@@ -80,10 +78,7 @@ def _run_on_folder(
         @cache
         def configure_camera() -> WalkConfig:
             return WalkConfig(
-                CameraFinder(path).open,
-                analysis,
-                calibration=LatestCalibration(store),
-                find_gps=partial(find_receiver, os.environ),
+                CameraFinder(path).open, analysis, calibration=LatestCalibration(store)
             )
 
         def start_camera(listener: Listener) -> LiveWalk:

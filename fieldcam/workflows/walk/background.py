@@ -1,4 +1,4 @@
-"""The background tasks of a walk: GPS, the SQL tables and verification of old files.
+"""The background tasks of a walk: the SQL tables and verification of old files.
 
 Each runs in a thread of its own, so that none delays input, capture or analysis.
 """
@@ -13,7 +13,6 @@ from importlib import import_module
 from pathlib import Path
 
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam.camera.gps import Receiver, Source
 from fieldcam.errors import CorruptDatabaseError, FieldcamError, StorageError
 from fieldcam.storage.store.connection import check_pages, connect_read_only
 from fieldcam.storage.store.folder import find_database
@@ -21,8 +20,7 @@ from fieldcam.storage.store.recovery import check_file, format_file_problems
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, open_read_only
 from fieldcam.storage.store.tables import update_tables
-from fieldcam.types import EntryId, GpsStatus, Position
-from fieldcam.workflows.walk import messages
+from fieldcam.types import EntryId
 from fieldcam.workflows.walk.messages import CorruptionFound, Listener, TaskFailed
 
 TABLES_DELAY_S = 0.15
@@ -30,60 +28,6 @@ TABLES_DELAY_S = 0.15
 VERIFY_PAUSE_S = 0.1
 VERIFY_DELAY_PAUSES = 50
 """The number of pauses before verification starts, so that it does not slow startup."""
-
-
-class GpsTracker:
-    """The GPS position of a walk. A receiver may be plugged in at any time.
-
-    A receiver error never blocks a capture. The error and the recovery are each reported once.
-    """
-
-    def __init__(
-        self,
-        find: Callable[[], Source | None],
-        changed: Callable[[], None],
-        notify: messages.Listener,
-    ) -> None:
-        """Prepare to look for a receiver, which `poll_status` does.
-
-        Args:
-            find: Returns a GPS receiver's source, or None if none is plugged in.
-            changed: Is called from the receiver's thread whenever `poll_status` has an update.
-            notify: Receives the messages that the position was lost or regained.
-        """
-        self._find = find
-        self._changed = changed
-        self._notify = notify
-        self._receiver: Receiver | None = None
-        self._error = ""
-        """The error that was last reported, or empty if there has been a position since."""
-
-    def get_position(self) -> Position | None:
-        """Return the position, or None if it is unknown. The camera thread calls this."""
-        return None if self._receiver is None else self._receiver.status().position
-
-    def poll_status(self) -> GpsStatus | None:
-        """Return the GPS status, or None if no receiver is found. Call from the walk's thread.
-
-        Also report a new error, or that the position is back after one.
-        """
-        if self._receiver is None:
-            if (source := self._find()) is None:
-                return None
-            self._receiver = Receiver(source, self._changed)
-        status = self._receiver.status()
-        if status.position is not None and self._error:
-            self._error = ""
-            self._notify(messages.Done("The GPS receiver has regained its position."))
-        elif status.error not in ("", self._error):  # There is an error, and it is a new one.
-            self._error = status.error
-            self._notify(messages.PositionLost(status.error))
-        return status
-
-    def close(self) -> None:
-        """Close the receiver. Call this after the last `poll_status`."""
-        if self._receiver is not None:
-            self._receiver.close()
 
 
 class BackgroundTables:

@@ -24,7 +24,6 @@ from fieldcam.camera.autocapture.machine import (
     PassEnded,
     PhotoRole,
 )
-from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import FieldcamError
 from fieldcam.season.commands import CommandOutcome
@@ -53,11 +52,7 @@ from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
 from fieldcam.worker.submission import start_analysis
 from fieldcam.worker.supervisor import DEFAULT_LIMITS
 from fieldcam.workflows.walk import messages
-from fieldcam.workflows.walk.background import (
-    BackgroundTables,
-    BackgroundVerifier,
-    GpsTracker,
-)
+from fieldcam.workflows.walk.background import BackgroundTables, BackgroundVerifier
 from fieldcam.workflows.walk.capture import CaptureEvent, CaptureLoop, PhotoOrdered
 from fieldcam.workflows.walk.messages import Listener
 from fieldcam.workflows.walk.previews import FRAME_S, PreviewFeed
@@ -91,7 +86,6 @@ class LiveWalk:
         deadline_s: float = CAPTURE_TIMEOUT_S,
         calibration: CameraCalibration | None = None,
         another_day: Callable[[], DateChange | None] = _same_day,
-        find_gps: Callable[[], Source | None] = lambda: None,
         previews: PreviewAnalyzer | None = None,
         frame_s: float | None = FRAME_S,
     ) -> None:
@@ -107,7 +101,6 @@ class LiveWalk:
             calibration: The calibration to store with each capture, or None if the worker already
                 knows the camera.
             another_day: Is called before each capture, and returns any change of the date.
-            find_gps: Is polled until it finds a GPS receiver.
             previews: The analyzer of the live preview, or None to start a default one.
             frame_s: The time between previews, or None for a recording that waits for the walk.
         """
@@ -130,8 +123,7 @@ class LiveWalk:
         """As in `WalkState`."""
 
         # The analysis, which starts with the captures that are still pending.
-        refresh = self.refresh
-        self._analysis = start_analysis(lambda status: refresh())
+        self._analysis = start_analysis(lambda status: self.refresh())
         self._calibration = calibration
         self._results = AnalysisQueue(
             self._visit,
@@ -148,15 +140,13 @@ class LiveWalk:
         # The services that run alongside the walk.
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._tables = BackgroundTables(store, listener)
-        self._gps = GpsTracker(find_gps, refresh, listener)
 
         # The camera, whose events wake the walk's thread.
-        position = self._gps.get_position
-        shutter = Shutter(store, visit, open_camera, deadline_s, calibration, position)
+        shutter = Shutter(store, visit, open_camera, deadline_s, calibration)
         analyzer = previews or PreviewProcess(WorkerConfig(None))
         count_waiting = partial(len, self._results.in_progress)
         self._feed = PreviewFeed(analyzer, listener, count_waiting, calibration, frame_s)
-        self._capture = CaptureLoop(shutter, self._feed, another_day, refresh)
+        self._capture = CaptureLoop(shutter, self._feed, another_day, self.refresh)
         self._capture.start(on_press=self.shoot)
 
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
@@ -223,7 +213,6 @@ class LiveWalk:
         self._inbox.put(None)
         self._thread.join()
         self._tables.close()
-        self._gps.close()
 
     def _load_other_blocks(self) -> None:
         """Load the other blocks' tags, which takes seconds if their tables are outdated."""
@@ -450,7 +439,6 @@ class LiveWalk:
             camera_notes=self._camera_notes,
             analysis=self._analysis.status,
             uncalibrated=self._uncalibrated,
-            gps=self._gps.poll_status(),
             foreign_tag=self._foreign_tag,
         )
         self._notify(messages.Changed(published))
@@ -476,8 +464,6 @@ class WalkConfig:
     """The time limit for receiving a pair."""
     calibration: CameraCalibration | None = None
     """The calibration stored with each capture, or None if `config` describes the camera."""
-    find_gps: Callable[[], Source | None] = lambda: None
-    """Finds a GPS receiver, which may be plugged in later."""
     frame_s: float | None = FRAME_S
     """The time between previews, or None for a recording that waits for the walk."""
 
@@ -503,7 +489,6 @@ class WalkConfig:
             self.deadline_s,
             self.calibration,
             another_day=_same_day if setup is None else setup.check_date,
-            find_gps=self.find_gps,
             previews=PreviewProcess(worker_config),
             frame_s=self.frame_s,
         )

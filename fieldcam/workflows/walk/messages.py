@@ -63,13 +63,6 @@ class CorruptionFound:
 
 
 @dataclass(frozen=True, slots=True)
-class PositionLost:
-    """Further captures will have no GPS position."""
-
-    message: str
-
-
-@dataclass(frozen=True, slots=True)
 class ProviderFailed:
     """A network runs on the CPU instead of the requested execution provider."""
 
@@ -154,7 +147,6 @@ ShutterMessage = CameraReady | CameraFailed | Saved | StorageFailed | TaskFailed
 Message = (
     ShutterMessage
     | CorruptionFound
-    | PositionLost
     | ProviderFailed
     | VerdictReady
     | AnalysisFailed

@@ -24,7 +24,7 @@ from fieldcam.season.commands.navigation import PhotoRequest
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.store.store import Store, now
-from fieldcam.types import EntryId, Position, Preview, RawPair, SideBySideFrame
+from fieldcam.types import EntryId, Preview, RawPair, SideBySideFrame
 from fieldcam.workflows.walk.messages import (
     CameraFailed,
     CameraReady,
@@ -69,7 +69,6 @@ class _Photo:
     raw: RawPair | SideBySideFrame
     request: Future[PhotoRequest | None]
     moment: Moment
-    position: Position | None
 
 
 class Shutter:
@@ -82,7 +81,6 @@ class Shutter:
         open_camera: Callable[[], StereoCamera],
         deadline_s: float,
         calibration: CameraCalibration | None = None,
-        position: Callable[[], Position | None] = lambda: None,
     ) -> None:
         """Prepare the threads.
 
@@ -93,14 +91,12 @@ class Shutter:
             deadline_s: The time limit for receiving a stereo pair.
             calibration: The calibration to store with each capture, or None if the analysis worker
                 already knows the camera.
-            position: Returns the GPS position for each capture. It must not block.
         """
         self._store = store
         self._visit = visit
         self._open_camera = open_camera
         self._deadline_s = deadline_s
         self._calibration = calibration
-        self._position = position
         self._camera: StereoCamera | None = None
         self._previewed_s = 0.0
         """When the last preview began, on the `perf_counter` clock."""
@@ -282,7 +278,6 @@ class Shutter:
         try:
             camera = self._camera or self._open()
             moment = now()
-            position = self._position()
             raw = camera.capture(self._deadline_s, at_s)
         except LatePhotoError as error:
             self._late_photos += 1
@@ -301,7 +296,7 @@ class Shutter:
         else:
             self._reported.clear()
             self._late_photos = 0
-            self._unsaved.put(_Photo(raw, request, moment, position))
+            self._unsaved.put(_Photo(raw, request, moment))
 
     def _save_photos(self) -> None:
         while (photo := self._unsaved.get()) is not None:
@@ -323,7 +318,6 @@ class Shutter:
                 shutter=photo.moment,
                 tree=shot.tree,
                 calibration=None if self._calibration is None else self._calibration.stored,
-                position=photo.position,
                 requested_at=shot.logical_time,
             )
         except Exception as error:

@@ -15,7 +15,6 @@ from fieldcam.types.checked_lists import (
 )
 from fieldcam.types.warps import PixelWarp
 from support.factories.results import encoded, made_fruitlet
-from support.sync import POSITION
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk
 
@@ -45,7 +44,7 @@ def build_later_list(earlier: EntryId, view: EntryId) -> CheckedList:
 def add_every_kind(walk: StoredWalk) -> None:
     """Store two visits with at least one event of each kind that is still in force."""
     store, block, first, later = walk.store, walk.block, walk.visit(), walk.visit(4)
-    one, two = walk.accept(first, 11, position=POSITION), walk.accept(later, 11, fruitlets=4)
+    one, two = walk.accept(first, 11), walk.accept(later, 11, fruitlets=4)
     other, failed, blurred = walk.accept(first, 12), walk.take(later, 21), walk.take(first, 22)
     flawed = make_walk_result(22, 3, Status.RETAKE, ReasonCode.BLURRED)
     store.save_result(blurred.key, encoded(flawed), 400.0)

@@ -1,11 +1,11 @@
 """A stored block with two clusters of numbered, growing fruitlets on two visits."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from fieldcam.storage.journal.events import Kept, Matched
-from fieldcam.types import Position, TagPose
+from fieldcam.types import TagPose
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded, to_pixel
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
@@ -16,9 +16,7 @@ LATER_DAYS = 4
 DAYS = (FIRST_DAY, FIRST_DAY.replace(day=FIRST_DAY.day + LATER_DAYS))
 
 
-def grown_field(
-    folder: Path, sd_mm: float | None = None, positions: Mapping[int, Position] = {}
-) -> Path:
+def grown_field(folder: Path, sd_mm: float | None = None) -> Path:
     """Create a data folder with block North, whose fruitlets are numbered 1 to 4 per cluster.
 
     `sd_mm` is the standard deviation of every size, or None if it is unknown.
@@ -28,7 +26,7 @@ def grown_field(
         for days_later, sizes in ((0, START), (LATER_DAYS, GROWN)):
             visit = walk.visit(days_later)
             for tag_id, of_tag in sizes.items():
-                photograph(walk, visit, tag_id, of_tag, sd_mm, positions.get(tag_id))
+                photograph(walk, visit, tag_id, of_tag, sd_mm)
     return folder
 
 
@@ -38,10 +36,9 @@ def photograph(
     tag_id: int,
     sizes: Sequence[float | None],
     sd_mm: float | None = None,
-    position: Position | None = None,
 ) -> str:
     """Store an accepted capture whose fruitlets are numbered in this order, and return its ID."""
-    capture = walk.take(visit, tag_id, position=position).key
+    capture = walk.take(visit, tag_id).key
     result = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).result
     assert isinstance(result.tag, TagPose)
     read = replace(result, tag=replace(result.tag, id=tag_id))

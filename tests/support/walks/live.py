@@ -9,7 +9,6 @@ from queue import Queue
 from threading import Lock
 from typing import Self, TypeVar
 
-from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.season.commands.errors import DateChange
@@ -219,7 +218,6 @@ class WalkHarness:
         self,
         calibration: LatestCalibration | None = None,
         another_day: Callable[[], DateChange | None] = lambda: None,
-        find_gps: Callable[[], Source | None] = lambda: None,
     ) -> WalkState:
         self.listener.drain()  # An earlier walk may have left its last state.
         self.live = LiveWalk(
@@ -230,7 +228,6 @@ class WalkHarness:
             self.listener,
             calibration=calibration,
             another_day=another_day,
-            find_gps=find_gps,
             previews=self.previews,
             frame_s=0.01,
         )

@@ -34,7 +34,6 @@ from fieldcam.types import (
     EntryId,
     Exposure,
     PixelFormat,
-    Position,
     RawPair,
     SavedCapture,
     SideBySideFrame,
@@ -104,12 +103,10 @@ class StoredWalk:
     def visit(self, days_later: int = 0) -> EntryId:
         return self.store.ensure_visit(self.block, FIRST_DAY + timedelta(days=days_later))
 
-    def take(
-        self, visit: EntryId, tag_id: int, view: int = 1, position: Position | None = None
-    ) -> SavedCapture:
+    def take(self, visit: EntryId, tag_id: int, view: int = 1) -> SavedCapture:
         """Save a capture without analyzing it."""
         raw = raw_pair(next(self._seeds))
-        return self.store.save(raw, visit=visit, tag_expected=tag_id, view=view, position=position)
+        return self.store.save(raw, visit=visit, tag_expected=tag_id, view=view)
 
     def read(
         self, capture: EntryId, tag_read: int, fruitlets: int = 5, other_mm: float | None = None
@@ -125,11 +122,9 @@ class StoredWalk:
         result = make_analysis_result([*target, *others], tag=replace(NEAR_TAG, id=tag_read))
         return self.store.save_result(capture, encoded(result), 400.0)
 
-    def accept(
-        self, visit: EntryId, tag_id: int, fruitlets: int = 5, position: Position | None = None
-    ) -> EntryId:
+    def accept(self, visit: EntryId, tag_id: int, fruitlets: int = 5) -> EntryId:
         """Save, analyze and accept a capture."""
-        capture = self.take(visit, tag_id, position=position).key
+        capture = self.take(visit, tag_id).key
         self.read(capture, tag_id, fruitlets)
         self.store.append(Kept(capture))
         return capture

@@ -17,7 +17,6 @@ sync --pull {other}
 backup {other}
 growth
 export csv {other}/sizes.csv
-export geojson {other}/trees.geojson
 reprocess
 office status
 office name 00 Crew

@@ -19,7 +19,7 @@ from fieldcam.types import Action, DataKind
 from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.ui.cli import main
 from fieldcam.ui.demo import headless
-from fieldcam.ui.demo.app import DemoRun, iter_gps_notices
+from fieldcam.ui.demo.app import DemoRun
 from fieldcam.ui.demo.block import FOLDER, VISITS, create_block
 from fieldcam.ui.demo.office import open_office
 from fieldcam.ui.demo.truth import load_truth
@@ -159,8 +159,3 @@ def test_season_is_the_finished_block_even_after_a_restart(
         run.begin(0)
         run.resume_season()
         assert run.setup.block == finished.id
-
-
-def test_gps_receiver_is_ignored_with_a_notice() -> None:
-    notices = [list(iter_gps_notices({"FIELDCAM_GPS": each})) for each in ("", "none", "gpsd")]
-    assert list(map(len, notices)) == [0, 0, 1]

@@ -17,7 +17,6 @@ from fieldcam.ui.tui.text.device import (
     describe_calibration,
     describe_camera,
     describe_disk,
-    describe_gps,
     describe_models,
     describe_sync,
     describe_worker,
@@ -32,8 +31,6 @@ from fieldcam.workflows.walk.device_status import (
     read_batteries,
 )
 from fieldcam.workflows.walk.interface import Walk
-
-GPS_REFRESH_S = 2.0
 
 
 class DeviceScreen(Page):
@@ -62,11 +59,6 @@ class DeviceScreen(Page):
                 yield titled(PlainText(), title)
         yield PlainText(id="message")
 
-    def on_mount(self) -> None:
-        """Display the status and start refreshing the GPS position periodically."""
-        super().on_mount()
-        self.set_interval(GPS_REFRESH_S, self._poll_gps)
-
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the equipment status."""
         super().show(state)
@@ -77,11 +69,6 @@ class DeviceScreen(Page):
     def action_restart(self) -> None:
         """Restart the analysis worker."""
         self.walk.restart_analysis()
-
-    def _poll_gps(self) -> None:
-        """Poll the GPS position, which is not published while nobody is watching."""
-        if self.state is not None and self.state.gps is not None:
-            self.walk.refresh()
 
     def _set_equipment(self, state: WalkState, found: EquipmentStatus) -> None:
         """Show the equipment status, and recheck the tag sizes if there are new results."""
@@ -105,11 +92,7 @@ class DeviceScreen(Page):
                 *describe_calibration(state.uncalibrated, self._sizes),
             ),
             (*describe_worker(state.analysis), *describe_models(self._models)),
-            (
-                describe_disk(found.disk),
-                describe_battery(read_batteries()),
-                *describe_gps(state.gps),
-            ),
+            (describe_disk(found.disk), describe_battery(read_batteries())),
             describe_sync(found.sync),
         )
         colors = self.app.theme_variables

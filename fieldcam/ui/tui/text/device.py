@@ -6,7 +6,7 @@ from textwrap import shorten
 
 from fieldcam._util.text import format_count
 from fieldcam.storage.sync.status import SyncStatus
-from fieldcam.types import Exposure, GpsStatus
+from fieldcam.types import Exposure
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.vision.calibration.drift import MIN_CAPTURES, TAG_SIZE_BIAS, TagSizes
 from fieldcam.vision.model_registry import ModelFile, Models
@@ -76,16 +76,6 @@ def describe_sync(status: SyncStatus) -> Iterator[StatusLine]:
         if (at := remote.reached_at) is not None:
             yield StatusLine("", f"{remote.target}, last reached {at.astimezone():%b %d %H:%M}")
         yield from (StatusLine("", line, bad=True) for line in iter_remote_problems(remote))
-
-
-def describe_gps(found: GpsStatus | None) -> Iterator[StatusLine]:
-    """Yield the GPS status, or nothing without a receiver."""
-    if found is None:
-        return
-    if found.position is None:
-        yield StatusLine("position", found.error or "waiting for a fix", bad=bool(found.error))
-    else:
-        yield StatusLine("position", found.position.label)
 
 
 def describe_battery(batteries: Sequence[Battery]) -> StatusLine:

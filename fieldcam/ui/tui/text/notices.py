@@ -35,7 +35,7 @@ def to_notice(event: messages.Message) -> Notice | None:
             return Notice(format_refusal(text, alternative), bad=True)
         case messages.CorruptionFound(text):
             return Notice(text, bad=True, tune=Tune.ERROR)
-        case messages.PositionLost(text) | messages.ProviderFailed(text):
+        case messages.ProviderFailed(text):
             return Notice(text, bad=True)
         case messages.Saved(_, tag_id, duration_ms):
             text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."

@@ -94,7 +94,6 @@ def format_progress(state: WalkState) -> str:
         f"{sum(stop.state.is_settled for stop in stops)} of {len(stops)}" if stops else "",
         f"{state.waiting} waiting" if state.waiting > 1 else "",
         f"{state.failed} failed" if state.failed else "",
-        "no GPS" if state.gps and state.gps.error else "",
     )
     return ", ".join(filter(None, notes))
 
