@@ -16,6 +16,7 @@ from textual._compositor import Compositor
 from textual.app import App
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
+from textual.keys import key_to_character
 from textual.pilot import Pilot
 from textual.widget import Widget
 from textual.widgets import Input
@@ -43,9 +44,10 @@ MENU_KEYS = {
     **{"v": "cluster", "i": "device", "f9": "sound", "e": "setup"},
     **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
     **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
-    **{"f6": "deny", "f7": "add", "f8": "close_ups"},
 }
-"""The keys that the driver's `keys.toml` gives to the menu's commands, to keep tests short."""
+"""The keys by which `AppDriver.press` runs the menu's commands, to keep tests short."""
+SHADOWED_KEYS = {"v", "n", "a"}
+"""The keys of the check that `MENU_KEYS` overrides. Pass `menu_keys={}` to press them."""
 _render_update = Compositor.render_update
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
 """Two concurrent waiters would keep each other's event loop busy."""
@@ -133,7 +135,7 @@ class AppDriver:
             appearance=look,
             setup=setup,
         )
-        self.app.custom_keymap = {command: key for key, command in MENU_KEYS.items()}
+        self.menu_keys: Mapping[str, str] = MENU_KEYS
         self.pilot: Pilot[None]
 
     def post(self, *events: Message | WalkState) -> None:
@@ -149,8 +151,17 @@ class AppDriver:
     async def press(self, *keys: str) -> None:
         """Press keys, waiting for the effects of each before pressing the next."""
         for key in keys:
-            await self.pilot.press(key)
+            await self.pilot.press(self._resolve_menu_key(key))
             await self.settle()
+
+    def _resolve_menu_key(self, key: str) -> str:
+        """Return the placeholder key of the menu command that a key stands for, or that key."""
+        screen = self.app.screen
+        placeholder = f"menu_{self.menu_keys.get(key)}"
+        is_typed = isinstance(screen.focused, Input) and key_to_character(key) is not None
+        is_bound = key in screen.active_bindings and key not in SHADOWED_KEYS
+        is_in_menu = placeholder in screen.active_bindings
+        return placeholder if is_in_menu and not is_bound and not is_typed else key
 
     async def type(self, text: str) -> None:
         """Replace the text of the focused field."""
@@ -228,15 +239,14 @@ def drive(
     look: Appearance = DEFAULT_APPEARANCE,
     setup: WalkSetup | None = None,
     lines: Sequence[str] = (),
-    own_keymap: Mapping[str, str] | None = None,
+    menu_keys: Mapping[str, str] = MENU_KEYS,
     create: Callable[..., FieldcamApp] = FieldcamApp,
 ) -> AppDriver:
     """Run a script against the app in a terminal of this size."""
 
     async def run() -> AppDriver:
         driven = AppDriver(setup, lines, look, create)
-        if own_keymap is not None:
-            driven.app.custom_keymap = own_keymap
+        driven.menu_keys = menu_keys
         async with driven.app.run_test(size=size) as pilot:
             driven.pilot = pilot
             await driven.settle()

@@ -1,7 +1,7 @@
 """The app, which opens on the Start screen or a walk, and owns that walk and its screens."""
 
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from datetime import date
 from functools import partial
 from pathlib import Path
@@ -38,8 +38,6 @@ from fieldcam.ui.tui.keys import (
     bind_to_menu,
     join_shutter_keys,
     list_key_commands,
-    make_configurable,
-    set_key_labels,
 )
 from fieldcam.ui.tui.navigation_guard import NavigationGuard
 from fieldcam.ui.tui.palette import MenuProvider, iter_palette_commands
@@ -94,24 +92,22 @@ class FieldcamApp(BaseApp[None]):
     opening_task = Task.CAMERA
     """What the walk was started for. To see the advice or check clusters, their screen opens."""
     BINDINGS: ClassVar[list[BindingType]] = [
-        *make_configurable(
-            Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
-            Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
-            Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
-            bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
-            bind_to_menu("Device", "device", "Device: camera and disk"),
-            bind_to_menu("Viewfinder", "viewfinder", "Viewfinder: on a phone"),
-            bind_to_menu("Pause", "pause", "Pause the walk, or resume it"),
-            bind_to_menu("Sound", "mute", "Sound on, off"),
-            bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
-            bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
-            Binding(
-                "question_mark",
-                "help",
-                "Help",
-                key_display="?",
-                tooltip="Help: keys on this screen",
-            ),
+        Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
+        Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
+        Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
+        bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
+        bind_to_menu("Device", "device", "Device: camera and disk"),
+        bind_to_menu("Viewfinder", "viewfinder", "Viewfinder: on a phone"),
+        bind_to_menu("Pause", "pause", "Pause the walk, or resume it"),
+        bind_to_menu("Sound", "mute", "Sound on, off"),
+        bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
+        bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
+        Binding(
+            "question_mark",
+            "help",
+            "Help",
+            key_display="?",
+            tooltip="Help: keys on this screen",
         ),
         Binding("q", "end", "Quit", show=False, tooltip="Quit and resume later"),
         Binding("ctrl+q", "quit", "Quit", show=False, priority=True),
@@ -167,8 +163,6 @@ class FieldcamApp(BaseApp[None]):
         self._walk_key: tuple[EntryId | None, float | None] = (None, None)
         self.sound: Sound = Silence() if sound is None else sound
         self.manager = ServiceManager()
-        self.custom_keymap: Mapping[str, str] = {}
-        """The custom keys by command."""
         self._approvals = Approvals(self, self._announce)
         self._block_prompt = BlockPrompt(self, self.play, self._switch_block)
         self._date_prompts = (
@@ -184,13 +178,7 @@ class FieldcamApp(BaseApp[None]):
         """Set up the keys and timers, then open the Start screen, the walk or its setup."""
         if self._date_prompts is not None:
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
-        # The footer lists remapped keys last, so all of its keys are remapped to keep their order.
-        # Textual applies the keymap several times for each key press, so it has no others.
-        shown = (binding for binding in WALK_BINDINGS if binding.show)
-        defaults = {binding.id: binding.key for binding in shown if binding.id}
-        self.shutter_keys = join_shutter_keys(self.custom_keymap.get("capture", ""))
-        self.set_keymap({**defaults, **self.custom_keymap, "capture": self.shutter_keys})
-        set_key_labels(WALK_BINDINGS, self.custom_keymap)
+        self.set_keymap({"capture": self.shutter_keys})
         self.equip(self.has_camera)
         if self.has_camera:
             self._open_block()
@@ -706,15 +694,3 @@ class FieldcamApp(BaseApp[None]):
         for screen in self.mounted_screens:
             if not notice.is_routine or isinstance(screen, WalkScreen):
                 screen.show_notice(notice)
-
-
-TEXTUAL_BINDINGS = (
-    Binding(FieldcamApp.COMMAND_PALETTE_BINDING, "command_palette", "Search for commands"),
-    Binding("ctrl+c", "help_quit", "How to quit"),
-)
-WALK_BINDINGS = [
-    binding
-    for binding in (*WalkScreen.BINDINGS, *FieldcamApp.BINDINGS, *TEXTUAL_BINDINGS)
-    if isinstance(binding, Binding)
-]
-"""The bindings of the Walk screen, among which keys must be unique."""

@@ -12,8 +12,8 @@ class NavigationGuard:
     """A guard that asks before the key that opened a screen runs one of its `DATA_ACTIONS`.
 
     Screens reuse keys: Enter goes from the route to the Calipers screen and saves a size there.
-    Custom keys add more such pairs. A key that bounces, or is pressed again to go back, must not
-    change data unnoticed.
+    A remote's keys add more such pairs. A key that bounces, or is pressed again to go back, must
+    not change data unnoticed.
     """
 
     def __init__(self, app: App[None]) -> None:

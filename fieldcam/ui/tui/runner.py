@@ -12,11 +12,10 @@ from fieldcam._util import system
 from fieldcam._util.systemd import ServiceState, get_service_manager
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui import appearance, sound
-from fieldcam.ui.tui.app import WALK_BINDINGS, FieldcamApp
+from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.appearance import Appearance, choose_appearance
 from fieldcam.ui.tui.awake import stay_awake
 from fieldcam.ui.tui.base_app import exit_on_signals
-from fieldcam.ui.tui.keys import load_custom_keys
 from fieldcam.ui.tui.sound import VARIABLE, choose_sound
 from fieldcam.ui.tui.start_options import StartOptions, StartWalk
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
@@ -87,17 +86,15 @@ def run_app(
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     system.keep_heap_small()
     appearance = load_appearance()
-    custom_keys = load_custom_keys(WALK_BINDINGS)
     app = create(
         start,
-        lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
+        lines=(*lines, *iter_variable_warnings(os.environ)),
         models=models,
         appearance=appearance,
         setup=setup,
         start_options=start_options,
         data=data,
     )
-    app.custom_keymap = custom_keys.keymap
     app.manager = get_service_manager(os.environ)
     if data is not None:
         app.viewfinder = Viewfinder(app, data, app.action_pause)

@@ -192,7 +192,7 @@ def test_enter_after_digits_confirms_nothing(cluster: Revisited, reading: str) -
         assert not driven.walk.asked
 
     cluster.photograph(cluster.visit, later(ring()), TURNED)
-    drive(SMALL, script, own_keymap={"calipers": "f2"})
+    drive(SMALL, script, menu_keys={})
 
 
 @pytest.mark.parametrize("key", ["enter", "y"])

@@ -4,19 +4,17 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from support.requests import SHOOT, do
+from support.requests import SHOOT
 from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
 from fieldcam.season.commands.navigation import go_to, step
 from fieldcam.season.commands.state import WalkState
-from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
-from fieldcam.ui.tui.app import WALK_BINDINGS
 from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
-from fieldcam.ui.tui.keys import RESERVED_KEYS, read_keys
+from fieldcam.ui.tui.keys import RESERVED_KEYS, SHUTTER_KEYS_VARIABLE
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.workflows.walk.messages import Saved
@@ -43,6 +41,11 @@ def state(store: Store) -> WalkState:
     view = OpenVisit(store, visit)
     view.move_to(11)
     return view.build_state()
+
+
+@pytest.fixture
+def remote_sends_enter(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(SHUTTER_KEYS_VARIABLE, "enter")
 
 
 def take_changes(driven: AppDriver) -> list[object]:
@@ -95,18 +98,20 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
 
 
 @pytest.mark.integration
+@pytest.mark.usefixtures("remote_sends_enter")
 def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("o", "enter", "enter", "n", "down", "enter")
         assert isinstance(driven.app.screen, YesNoDialog) and take_changes(driven) == []
         await driven.press("y", "enter")
-        assert take_changes(driven) == [do(undo_last)] * 2
+        assert take_changes(driven) == [SHOOT] * 2
 
-    drive(SMALL, script, NO_IMAGES, own_keymap={"undo": "enter"})
+    drive(SMALL, script, NO_IMAGES)
 
 
 @pytest.mark.integration
+@pytest.mark.usefixtures("remote_sends_enter")
 def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> None:
     saved = Saved(save(store, raw_pair()), 11, 10.0)
 
@@ -116,31 +121,6 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         await driven.send(saved)
         await driven.press("enter")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert take_changes(driven) == [SHOOT, do(undo_last)]
+        assert take_changes(driven) == [SHOOT, SHOOT]
 
-    drive(SMALL, script, NO_IMAGES, own_keymap={"undo": "enter"})
-
-
-@pytest.mark.parametrize(
-    ("text", "keys"),
-    [
-        ('cluster = "k"', "k k"),
-        ('route = "u"\nundo = "f3"', "u U"),
-        ('retake = "o"\nroute = "f3"', "f3 o o"),
-        ('capture = "o"\nroute = "f3"', "f3 o o"),
-    ],
-)
-@pytest.mark.integration
-def test_custom_keys_are_guarded_too(
-    state: WalkState, tmp_path: Path, text: str, keys: str
-) -> None:
-    (tmp_path / "keys.toml").write_text(text)
-    custom = read_keys(tmp_path / "keys.toml", WALK_BINDINGS)
-    assert not custom.problems
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(state)
-        await driven.press(*keys.split())
-        assert isinstance(driven.app.screen, YesNoDialog) and take_changes(driven) == []
-
-    drive(SMALL, script, NO_IMAGES, own_keymap=custom.keymap)
+    drive(SMALL, script, NO_IMAGES)

@@ -65,4 +65,4 @@ def test_other_buttons_do_nothing_and_rare_commands_are_in_the_menu(tmp_path: Pa
         next(k for k in driven.app.get_system_commands(screen) if k.title == "Next tree").callback()
         await driven.settle()
 
-    assert drive(SMALL, script, own_keymap={}).walk.asked == [do(go_to_next_tree)]
+    assert drive(SMALL, script, menu_keys={}).walk.asked == [do(go_to_next_tree)]

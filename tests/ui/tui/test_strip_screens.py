@@ -130,7 +130,7 @@ def test_lost_photo_spoils_only_its_own_tiles(cluster: Revisited, done: WalkStat
 def test_strip_is_one_step_from_the_check(done: WalkState, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
-        await driven.press("f8")
+        await driven.press("v")
         assert list(driven.get_drawn("#check-picture").cards) == NUMBERS
         at_night = driven.get_drawn("#check-picture").pixels
         await driven.press("d")
@@ -139,7 +139,7 @@ def test_strip_is_one_step_from_the_check(done: WalkState, size: tuple[int, int]
         assert isinstance(get_sketch(driven, "#check-picture"), PhotoSketch)
         assert driven.read("#headline") == "? NUMBER 2"
 
-    drive(size, script, PIXELS)
+    drive(size, script, PIXELS, menu_keys={"d": "theme"})
 
 
 def test_route_and_cluster_screens_show_the_strip(done: WalkState) -> None:

@@ -316,7 +316,7 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
                     pass
 
     with patch("secrets.token_urlsafe", return_value="0123456789abcdefghij-_"):
-        drive(SMALL, script, own_keymap={"viewfinder": "f9"})
+        drive(SMALL, script, menu_keys={"f9": "viewfinder"})
 
 
 @pytest.mark.parametrize("host", ["192.168.100.100", "[2001:db8:1111:2222:3333:4444:5555:6666]"])

@@ -14,7 +14,6 @@ from textual.widgets import Input, Label, OptionList
 from textual.widgets.option_list import Option
 
 from fieldcam.errors import InputError
-from fieldcam.ui.tui.dialogs.presets import PRESET_KEYS, Presets
 from fieldcam.ui.tui.keys import RESERVED_KEYS
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, titled
 
@@ -143,11 +142,11 @@ class TextDialog(PromptDialog[str]):
 class PresetDialog(TextDialog):
     """A text prompt in which a digit typed into the empty field chooses a preset."""
 
-    def __init__(self, question: str, presets: Presets) -> None:
-        self._lines = dict(zip(PRESET_KEYS, presets.lines, strict=False))
+    def __init__(self, question: str, presets: Sequence[str]) -> None:
+        self._lines = {str(digit): line for digit, line in enumerate(presets, start=1)}
         lines = [f"{key}  {line}" for key, line in self._lines.items()]
         custom_hint = "Or type your own (begin with a space if it starts with a digit):"
-        super().__init__("\n".join(filter(None, (question, *lines, presets.problem, custom_hint))))
+        super().__init__("\n".join((question, *lines, custom_hint)))
 
     def get_cached(self, app: App[object]) -> "PresetDialog":
         """Return the app's cached copy of this dialog, which opens twice as fast."""

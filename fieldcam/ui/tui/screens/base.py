@@ -22,7 +22,7 @@ from fieldcam.types import WalkRoute, cluster_name
 from fieldcam.ui.tui.appearance import Appearance
 from fieldcam.ui.tui.base_app import BaseApp
 from fieldcam.ui.tui.dialogs.basic import PresetDialog
-from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets
+from fieldcam.ui.tui.dialogs.presets import SKIP_REASONS
 from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.widgets.basic import WIDE_COLUMNS, KeyFooter, PlainText, TopBar
 from fieldcam.workflows.walk.interface import Walk
@@ -217,7 +217,7 @@ class RoutePage(Page):
         if self.state is None or (tag_id := self.state.due_tag) is None:
             self.show_notice(Notice(f"No cluster is due. {navigation.RETAKE_TO_SKIP}", bad=True))
             return
-        asked = PresetDialog(self.format_skip_question(tag_id), load_presets(PresetList.SKIPS))
+        asked = PresetDialog(self.format_skip_question(tag_id), SKIP_REASONS)
         self.app.push_screen(asked, partial(self.skip_with_reason, tag_id))
 
     def skip_with_reason(self, tag_id: int, reason: str | None) -> None:

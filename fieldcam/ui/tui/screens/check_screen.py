@@ -19,7 +19,7 @@ from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.base_app import REPEAT_S
-from fieldcam.ui.tui.keys import MENU_BINDING, find_action_key, make_configurable
+from fieldcam.ui.tui.keys import MENU_BINDING, find_action_key
 from fieldcam.ui.tui.list_check import Action, CheckView, Control, ListCheck
 from fieldcam.ui.tui.screens.base import Page, format_place
 from fieldcam.ui.tui.text.check import TAP_HINT
@@ -47,18 +47,16 @@ CHECK_KEYS = {
 }
 CHECK_BINDINGS = [
     Binding("enter", "confirm", "Confirm list", show=False, tooltip="Confirm the list"),
-    *make_configurable(
-        *(
-            Binding(keys, f"control('{control}')", name, show=False, tooltip=tooltip)
-            for control, (keys, name, tooltip) in CHECK_KEYS.items()
-        ),
-        Binding("left", "move(-1, 0)", "Previous view", show=False, tooltip="Previous view"),
-        Binding("right", "move(1, 0)", "Next view", show=False, tooltip="Next view"),
-        Binding("up", "move(0, -1)", "Previous fruitlet", show=False, tooltip="Previous fruit"),
-        Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
-        Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
-        Binding("b", "app.browser", "Browser", tooltip="Sharp picture in the browser"),
+    *(
+        Binding(keys, f"control('{control}')", name, show=False, tooltip=tooltip)
+        for control, (keys, name, tooltip) in CHECK_KEYS.items()
     ),
+    Binding("left", "move(-1, 0)", "Previous view", show=False, tooltip="Previous view"),
+    Binding("right", "move(1, 0)", "Next view", show=False, tooltip="Next view"),
+    Binding("up", "move(0, -1)", "Previous fruitlet", show=False, tooltip="Previous fruit"),
+    Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
+    Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
+    Binding("b", "app.browser", "Browser", tooltip="Sharp picture in the browser"),
 ]
 CHECK_GROUP = "check"
 """The group of the workers that load a list's photos."""

@@ -19,9 +19,9 @@ from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.appearance import Switch, Tone
 from fieldcam.ui.tui.base_app import BaseApp
 from fieldcam.ui.tui.dialogs.basic import PresetDialog, TextDialog
-from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets
+from fieldcam.ui.tui.dialogs.presets import NOTES
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
-from fieldcam.ui.tui.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu, make_configurable
+from fieldcam.ui.tui.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu
 from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CHECK_GROUP, CheckingPage
 from fieldcam.ui.tui.sound import Tune
@@ -58,22 +58,20 @@ class WalkScreen(RoutePage, CheckingPage):
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         SHUTTER_BINDING,
-        *make_configurable(
-            Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
-            Binding("c", "check", "Check", tooltip="Check the list"),
-            Binding("u", "undo", "Undo", show=False, tooltip="Undo the last step"),
-            Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
-            Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
-            MENU_BINDING,
-            bind_to_menu("Skip", "skip", "Skip the cluster that is due"),
-            bind_to_menu("Start again", "start_again", "Start this cluster again"),
-            bind_to_menu("Next tree", "next_tree", "Next tree"),
-            bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),
-            bind_to_menu("Note", "note", "Note on the photo"),
-            bind_to_menu("Automatic", "automatic", "Automatic photos on, off"),
-            bind_to_menu("Previous tag", "step(-1)", "Previous tag"),
-            bind_to_menu("Next tag", "step(1)", "Next tag"),
-        ),
+        Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
+        Binding("c", "check", "Check", tooltip="Check the list"),
+        Binding("u", "undo", "Undo", show=False, tooltip="Undo the last step"),
+        Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
+        Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
+        MENU_BINDING,
+        bind_to_menu("Skip", "skip", "Skip the cluster that is due"),
+        bind_to_menu("Start again", "start_again", "Start this cluster again"),
+        bind_to_menu("Next tree", "next_tree", "Next tree"),
+        bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),
+        bind_to_menu("Note", "note", "Note on the photo"),
+        bind_to_menu("Automatic", "automatic", "Automatic photos on, off"),
+        bind_to_menu("Previous tag", "step(-1)", "Previous tag"),
+        bind_to_menu("Next tag", "step(1)", "Next tag"),
         *CHECK_BINDINGS,
         Binding("escape", "back", "Back", show=False),
     ]
@@ -360,7 +358,7 @@ class WalkScreen(RoutePage, CheckingPage):
     def action_note(self) -> None:
         """Ask for a note on the photo or visit."""
         subject = "photo" if self.state and self.state.shown else "visit"
-        asked = PresetDialog(f"Note on this {subject}:", load_presets(PresetList.NOTES))
+        asked = PresetDialog(f"Note on this {subject}:", NOTES)
         self.app.push_screen(asked.get_cached(self.app), self._save_note)
 
     def action_correct_tag(self) -> None:

@@ -7,7 +7,7 @@ from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.season.commands.errors import Alternative
 from fieldcam.types import cluster_name
 from fieldcam.types.fruitlet_lists import NextStep
-from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
+from fieldcam.ui.tui.keys import format_menu_hint
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from fieldcam.workflows.walk import messages
@@ -76,7 +76,7 @@ def format_refusal(text: str, alternative: Alternative | None) -> str:
 def _format_alternative(alternative: Alternative) -> str:
     """Return the key hint that tells the operator what to do instead of a refused command."""
     set_tag = f"{format_menu_hint('Tag')} to set the tag"
-    retake = f"press {get_key_label('R')} to retake the photo"
+    retake = "press R to retake the photo"
     return {
         Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake}",
         Alternative.ASSIGN_TREES: ("Choose Route in Setup to import a CSV file"),

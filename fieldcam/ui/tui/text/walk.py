@@ -11,7 +11,7 @@ from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.keys import format_menu_hint, get_key_label
+from fieldcam.ui.tui.keys import format_menu_hint
 from fieldcam.ui.tui.scan_phase import ScanPhase, find_scan_phase
 from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.text.check import format_reason, format_tally, name_unsettled
@@ -140,11 +140,11 @@ def format_views(listed: FruitletList, is_live: bool = False) -> str:
 def build_end_band(state: WalkState) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
     if rest := format_unfinished(state.route):
-        return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press {get_key_label('O')} to go there.")
+        return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O to go there.")
     summary = state.summary
-    sentence = f"Press {get_key_label('S')} to sync. The next visit is in three or more days."
+    sentence = "Press S to sync. The next visit is in three or more days."
     if summary is None or summary.visited_before:
-        sentence = f"Press {get_key_label('S')} to sync. {get_key_label('G')} shows the forecast."
+        sentence = "Press S to sync. G shows the forecast."
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
 
 
@@ -157,7 +157,7 @@ def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band |
     elif state.camera is CameraState.LOST:
         cause = state.camera_error or "The camera is not responding. Check its cable."
         headline = "NO CAMERA"
-        sentence = f"{cause} Press Esc to go back, or {get_key_label('M')} to use calipers."
+        sentence = f"{cause} Press Esc to go back, or M to use calipers."
     elif is_picture_lost:
         headline = "NO PICTURE"
         sentence = "The camera sends no usable frames. Check its cable, and use no hub."
@@ -240,7 +240,7 @@ def _announce_done(state: WalkState) -> Band:
         instruction = "Confirm the list."
         speech += ", confirm it"
     elif listed.used and is_count_due(state):
-        instruction = f"Count the fruitlets by eye, and press {get_key_label('#')}."
+        instruction = "Count the fruitlets by eye, and press #."
         speech = "count it"
     else:
         headline = "✓ ALL DONE" if _is_walk_over(state) else headline

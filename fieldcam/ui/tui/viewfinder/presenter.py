@@ -26,9 +26,8 @@ from fieldcam.types import ImageU8
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.tui.appearance import FILLS, Tone
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
-from fieldcam.ui.tui.dialogs.presets import PresetList, load_presets
+from fieldcam.ui.tui.dialogs.presets import SKIP_REASONS
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, format_count_question
-from fieldcam.ui.tui.keys import get_key_label
 from fieldcam.ui.tui.list_check import Action, CheckView
 from fieldcam.ui.tui.screens.base import FullScreen, format_place
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
@@ -485,7 +484,7 @@ class WalkPresenter(PagePresenter):
 
     def _ask_to_skip(self, tag_id: int) -> None:
         skip = partial(self.screen.skip_with_reason, tag_id)
-        reasons = {line: partial(skip, line) for line in load_presets(PresetList.SKIPS).lines}
+        reasons = {line: partial(skip, line) for line in SKIP_REASONS}
         band = text.build_question_band(self.screen.format_skip_question(tag_id))
         self._ask(band, {"Skip": partial(skip, "")}, reasons)
 
@@ -505,9 +504,10 @@ def build_idle_update() -> PageUpdate:
 
 def name_buttons(sentence: str) -> str:
     """Replace the keys in a hint with the page's buttons, or say that they are on the laptop."""
-    buttons = {get_key_label(key): label for key, label in BUTTONS_BY_KEY.items()} | BUTTONS_BY_KEY
     sentence = sentence.replace(text.format_resume_hint(), "Press P")
-    sentence = _KEY_HINT.sub(lambda key: buttons.get(key[0], f"{key[0]} on the laptop"), sentence)
+    sentence = _KEY_HINT.sub(
+        lambda key: BUTTONS_BY_KEY.get(key[0], f"{key[0]} on the laptop"), sentence
+    )
     return sentence.replace(". Space ", ". The Photo button ")
 
 

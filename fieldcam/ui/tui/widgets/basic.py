@@ -286,7 +286,9 @@ class KeyFooter(PlainText):
     def _show_keys(self) -> None:
         """Display the first key and the label of each available action."""
         labels: dict[str, Content] = {}
-        for active in self.screen.active_bindings.values():
+        # The shutter comes first, although Textual moves it to the end when a remote adds keys.
+        bindings = self.screen.active_bindings.values()
+        for active in sorted(bindings, key=lambda active: active.binding.action != "shoot"):
             binding = active.binding
             if binding.show and active.enabled and binding.action not in labels:
                 key = self.app.get_key_display(binding)
