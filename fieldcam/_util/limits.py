@@ -106,10 +106,6 @@ MAX_NAME_CHARS = 100
 """Length of a tree, row or fruitlet name in a table."""
 MAX_FRUITS = 30_000
 """Per caliper table. 4,000 clusters take seconds, and memory grows with their number."""
-MAX_WORKBOOK_ELEMENTS = 500_000
-"""XML elements per workbook. 10,000 rows of 12 cells have 250,000 and take seconds."""
-MAX_EMPTY_ELEMENTS = 100_000
-"""Empty XML elements per workbook, such as rows and cells that have only formatting."""
 
 
 def read_untrusted(path: Path, limits: FileLimits) -> bytes:

@@ -1,8 +1,4 @@
-"""Readers for CSV, Excel and OpenDocument (ODF 1.2) files, detected by their content.
-
-Workbook libraries take about 20 microseconds per XML element. A pre-scan that takes one microsecond
-per element therefore checks the size first.
-"""
+"""Readers for CSV, Excel and OpenDocument (ODF 1.2) files, detected by their content."""
 
 from __future__ import annotations
 
@@ -21,20 +17,16 @@ from pathlib import Path
 from statistics import median
 from typing import IO, TYPE_CHECKING, Any
 from xml.etree.ElementTree import ParseError
-from xml.parsers import expat
 from zipfile import BadZipFile, ZipFile
 
 from fieldcam._util.limits import (
     LAST_ROW,
     MAX_CELLS,
-    MAX_EMPTY_ELEMENTS,
     MAX_ROWS,
     MAX_SHEETS,
     MAX_TEXT_BYTES,
     MAX_TITLE_ROWS,
     MAX_UNPACKED_BYTES,
-    MAX_WORKBOOK_ELEMENTS,
-    MAX_XML_DEPTH,
     TABLE,
     read_untrusted,
 )
@@ -69,7 +61,6 @@ _SEPARATORS = ";\t,|"
 _SEPARATOR_LINE = re.compile(r"\"?sep=(.)\"?[;,\t]*", re.IGNORECASE)
 """Excel's optional first line that declares the separator."""
 _UTF_16 = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
-_COPY_CELLS_HINT = "Copy the filled cells into a new workbook and save it."
 WORKBOOK_ERRORS = (
     BadZipFile,
     zlib.error,
@@ -150,70 +141,6 @@ def _decode_text(name: str, data: bytes) -> str:
         with suppress(UnicodeDecodeError):
             return data.decode(encoding).removeprefix("\ufeff")
     raise InputError(f"{name} is not {encodings[0]} text.", "Save it as CSV (UTF-8).")
-
-
-def check_markup(name: str, archive: ZipFile) -> None:
-    """Raise InputError if a workbook's XML has too many elements or is nested too deeply.
-
-    Parts that are not XML, such as images, are ignored.
-    """
-    count = _ElementCounter(name)
-    for part in archive.infolist():
-        with archive.open(part) as content, suppress(expat.ExpatError, LookupError):
-            count.add(content)
-
-
-class _ElementCounter:
-    """A streaming counter of a workbook's XML elements."""
-
-    def __init__(self, name: str) -> None:
-        self._name = name
-        self._elements = self._empty = self._depth = 0
-        self._is_empty_so_far = False
-
-    def add(self, content: IO[bytes]) -> None:
-        """Parse one XML part of a workbook, counting its elements against the limits."""
-        parser = expat.ParserCreate()
-        parser.buffer_text = True
-        parser.StartElementHandler = self._start
-        parser.EndElementHandler = self._end
-        parser.CharacterDataHandler = self._text
-        parser.EntityDeclHandler = _stop_at_entity
-        self._depth = 0
-        parser.ParseFile(content)
-
-    def _start(self, _tag: str, _attributes: dict[str, str]) -> None:
-        """Count an opening XML tag, raising InputError beyond the count or depth limit."""
-        self._elements += 1
-        self._depth += 1
-        self._is_empty_so_far = True
-        if self._elements > MAX_WORKBOOK_ELEMENTS:
-            raise make_table_size_error(
-                self._name, f"more than {MAX_WORKBOOK_ELEMENTS:,} rows, cells and values"
-            )
-        if self._depth > MAX_XML_DEPTH:
-            raise InputError(
-                f"{self._name} is corrupted: its XML is nested too deeply.", _COPY_CELLS_HINT
-            )
-
-    def _end(self, _tag: str) -> None:
-        """Handle a closing XML tag, raising InputError if too many elements were empty."""
-        self._depth -= 1
-        self._empty += self._is_empty_so_far
-        self._is_empty_so_far = False
-        if self._empty > MAX_EMPTY_ELEMENTS:
-            raise InputError(
-                f"{self._name} has more than {MAX_EMPTY_ELEMENTS:,} empty rows and cells.",
-                _COPY_CELLS_HINT,
-            )
-
-    def _text(self, text: str) -> None:
-        self._is_empty_so_far = self._is_empty_so_far and text.isspace()
-
-
-def _stop_at_entity(*_declared: object) -> None:
-    """Stop at an entity declaration, which could expand without limit. The reader rejects it."""
-    raise expat.ExpatError
 
 
 def read_xlsx_sheets(name: str, data: bytes) -> list[Sheet]:
@@ -472,15 +399,14 @@ def read_sheets(path: Path) -> list[Sheet]:
 
 
 def _read_zipped(name: str, data: bytes) -> list[Sheet]:
-    """Read the sheets of an Excel or OpenDocument archive after checking its size limits."""
+    """Read the sheets of an Excel or OpenDocument archive after checking its unpacked size."""
     try:
         with ZipFile(BytesIO(data)) as archive:
             parts = archive.infolist()
-            if sum(part.file_size for part in parts) > MAX_UNPACKED_BYTES:
-                raise make_table_size_error(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
-            check_markup(name, archive)
     except WORKBOOK_ERRORS as error:
         raise InputError(f"{name} is not a readable workbook.", _SAVE_AS_HINT) from error
+    if sum(part.file_size for part in parts) > MAX_UNPACKED_BYTES:
+        raise make_table_size_error(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
     names = {part.filename for part in parts}
     if "content.xml" in names:
         return read_ods_sheets(name, data)

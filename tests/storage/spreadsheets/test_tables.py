@@ -271,20 +271,7 @@ def workbook_of(rows: str) -> bytes:
 
 
 MAIN = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
-NOTHING_THERE = "has more than 100,000 empty rows and cells"
-TOO_MUCH = "has more than 500,000 rows, cells and values"
-IN_CELLS = "its XML is nested"
 HOSTILE = {
-    "empty rows": (workbook_of("<row/>" * 3_000_000), NOTHING_THERE),
-    "empty rows, spelt out": (workbook_of("<row> </row>" * 2_000_000), NOTHING_THERE),
-    "empty cells": (workbook_of("<row>" + "<c/>" * 3_000_000 + "</row>"), NOTHING_THERE),
-    "empty values": (workbook_of("<row><c><v/></c></row>" * 1_000_000), NOTHING_THERE),
-    "filled cells": (workbook_of("<row><c><v>1</v></c></row>" * 1_000_000), TOO_MUCH),
-    "nested cells": (
-        workbook_of("<row>" + "<c>" * 200_000 + "</c>" * 200_000 + "</row>"),
-        IN_CELLS,
-    ),
-    "nested text": (opendocument("<text:span>" * 200_000 + "</text:span>" * 200_000), IN_CELLS),
     "a million rows": (opendocument(FILLED.format(1_048_576, 1)), "has more than 200,000 rows"),
     "all columns": (opendocument(FILLED.format(1000, 16384)), "has more than 2,000,000 cells"),
     "absurd repeats": (opendocument(FILLED.format(10**18, 10**18)), "more than 2,000,000 cells"),
