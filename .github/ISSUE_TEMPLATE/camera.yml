@@ -22,5 +22,6 @@ body:
       description: >-
         Aim the camera at something 40 cm away, run `fieldcam camera probe --out probe.zip`, and
         drop the file here. It has serial numbers, but no image unless you add `--image`.
+        Add the output of `lsusb -v`.
     validations:
       required: true

@@ -1,14 +1,11 @@
-"""Diagnostics: candidate USB devices, and a full dump of a camera's registers and features."""
+"""Diagnostics: a full dump of a camera's registers and features."""
 
 import ctypes
-import struct
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import usb.core
-import usb.util
 from usb.backend import IBackend
 
 from fieldcam.camera.genapi.feature_file import extract_xml
@@ -21,25 +18,15 @@ from fieldcam.camera.usb3vision.bootstrap import (
     sort_newest_first,
 )
 from fieldcam.camera.usb3vision.control import ControlChannel
-from fieldcam.camera.usb3vision.descriptors import BOS, interface_classes
 from fieldcam.camera.usb3vision.devices import (
     AttachedCamera,
     claim_attached,
     fetch_description,
     load_description,
-    port_name,
 )
-from fieldcam.camera.usb3vision.pyusb_transport import (
-    link_speed,
-    load_libusb,
-    read_strings,
-    translate_usb_errors,
-)
-from fieldcam.camera.usb3vision.transport import LinkSpeed
+from fieldcam.camera.usb3vision.pyusb_transport import load_libusb
 from fieldcam.errors import (
-    CameraPermissionError,
     CameraRefusedError,
-    CameraUnpluggedError,
     DeviceError,
     FeatureFileError,
     GenicamLibraryError,
@@ -105,31 +92,6 @@ EIRM: Layout = (
 )
 BLOCKS = {"ABRM": ABRM, "SBRM": SBRM, "SIRM": SIRM, "EIRM": EIRM}
 """The register blocks, each listed before those that it points to."""
-_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS = 1, 3, 7, 8, 9, 0x0B, 0xE0
-_DEVICE = (
-    "<BBHBBBBHHHBBBB",
-    "bLength bDescriptorType bcdUSB bDeviceClass bDeviceSubClass bDeviceProtocol "
-    "bMaxPacketSize0 idVendor idProduct bcdDevice iManufacturer iProduct iSerialNumber "
-    "bNumConfigurations",
-)
-_CONFIGURATION = (
-    "<BBHBBBBB",
-    "bLength bDescriptorType wTotalLength bNumInterfaces bConfigurationValue iConfiguration "
-    "bmAttributes bMaxPower",
-)
-_INTERFACE = (
-    "<9B",
-    "bLength bDescriptorType bInterfaceNumber bAlternateSetting bNumEndpoints bInterfaceClass "
-    "bInterfaceSubClass bInterfaceProtocol iInterface",
-)
-_ENDPOINT = (
-    "<BBBBHB",
-    "bLength bDescriptorType bEndpointAddress bmAttributes wMaxPacketSize bInterval",
-)
-_LONG_ENDPOINT = (_ENDPOINT[0] + "BB", _ENDPOINT[1] + " bRefresh bSynchAddress")
-_LONG_ENDPOINT_BYTES = 9
-_STORE_BYTES = 5
-_FROM_DEVICE, _GET_DESCRIPTOR = 0x80, 6
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,134 +214,6 @@ def _record_problems(report: CameraReport) -> Iterator[None]:
         GenicamLibraryError,
     ) as error:
         report.problems.append(str(error))
-
-
-VIDEO_CLASS = 0x0E
-NON_CAMERA_CLASSES = frozenset((_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS))
-"""The interface classes of devices that are certainly not cameras."""
-
-
-@dataclass(frozen=True, slots=True)
-class UsbDevice:
-    """A USB device and its descriptors."""
-
-    usb_id: tuple[int, int]
-    """The vendor and product IDs."""
-    bus: int
-    address: int
-    port: str
-    """The Linux name of the port."""
-    speed: LinkSpeed
-    names: tuple[str, ...]
-    """The vendor, product and serial number strings, which are empty if missing."""
-    descriptors: bytes
-    """The device descriptor, followed by each configuration's descriptors."""
-    object_store: bytes
-    """The binary device object store (BOS), or empty if there is none."""
-    error: DeviceError | None
-    """The error that prevented reading the names and the object store."""
-
-
-@dataclass(frozen=True, slots=True)
-class UsbInventory:
-    """The USB devices connected to this machine."""
-
-    candidates: tuple[UsbDevice, ...]
-    """The possible cameras, sorted by bus and port."""
-    skipped: int
-    """The number of hubs, keyboards, disks and similar devices."""
-
-
-def survey_bus(backend: IBackend | None = None) -> UsbInventory:
-    """List all USB devices that could be cameras, opening only those and claiming none.
-
-    Raises:
-        UsbLibraryError: If libusb cannot be started.
-    """
-    found: list[UsbDevice] = []
-    skipped = 0
-    with translate_usb_errors():
-        devices = list(usb.core.find(find_all=True, backend=backend))
-    for device in devices:
-        # The device may disconnect or withhold its descriptors.
-        with suppress(usb.core.USBError, NotImplementedError, CameraUnpluggedError):
-            raw = b"".join(_descriptors(device))
-            if interface_classes(raw) <= NON_CAMERA_CLASSES:
-                skipped += 1
-            else:
-                found.append(_inspect_device(device, raw))
-    return UsbInventory(tuple(sorted(found, key=lambda device: (device.bus, device.port))), skipped)
-
-
-def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:
-    """Collect a USB device's IDs, location, speed and names for the diagnostic report.
-
-    `raw` holds its descriptor bytes. An error in reading the names is recorded in the result.
-    """
-    indices = (device.iManufacturer, device.iProduct, device.iSerialNumber)
-    names, error = read_strings(device, indices)
-    store = b"" if error else _object_store(device)
-    if isinstance(error, CameraPermissionError) and VIDEO_CLASS in interface_classes(raw):
-        error = None  # A UVC camera is used through its video device, and needs no such access.
-    return UsbDevice(
-        (device.idVendor, device.idProduct),
-        device.bus or 0,
-        device.address or 0,
-        port_name(device.bus or 0, device.port_numbers or ()),
-        link_speed(device),
-        tuple(names),
-        raw,
-        store,
-        error,
-    )
-
-
-def _descriptors(device: usb.core.Device) -> Iterator[bytes]:
-    """Rebuild the raw descriptors from pyusb's parsed ones, without opening the device."""
-    yield _pack_descriptor(device, _DEVICE)
-    for configuration in device:
-        yield _pack_descriptor(configuration, _CONFIGURATION)
-        yield bytes(configuration.extra_descriptors)
-        for interface in configuration:
-            yield _pack_descriptor(interface, _INTERFACE)
-            yield bytes(interface.extra_descriptors)
-            yield from (_endpoint(endpoint) for endpoint in interface)
-
-
-def _endpoint(endpoint: usb.core.Endpoint) -> bytes:
-    """Pack an endpoint descriptor, which is longer for audio devices."""
-    short = _pack_descriptor(endpoint, _ENDPOINT)
-    is_long = short[0] >= _LONG_ENDPOINT_BYTES
-    own = _pack_descriptor(endpoint, _LONG_ENDPOINT) if is_long else short
-    return own + bytes(endpoint.extra_descriptors)
-
-
-def _pack_descriptor(parsed: object, layout: tuple[str, str]) -> bytes:
-    """Serialize a pyusb descriptor object back to its raw bytes.
-
-    `layout` is a `struct` format and the space-separated names of the attributes to pack.
-    """
-    form, names = layout
-    return struct.pack(form, *(getattr(parsed, name) for name in names.split()))
-
-
-def _object_store(device: usb.core.Device) -> bytes:
-    """Read the USB Binary Object Store (BOS) descriptor, which lists device capabilities.
-
-    The result is empty if there is none, as before USB 2.1.
-    """
-    try:
-        header = _request_store(device, _STORE_BYTES)
-        return _request_store(device, int.from_bytes(header[2:4], "little"))
-    except (usb.core.USBError, NotImplementedError):
-        return b""
-    finally:
-        usb.util.dispose_resources(device)
-
-
-def _request_store(device: usb.core.Device, length: int) -> bytes:
-    """Request the first `length` bytes of the USB Binary Object Store descriptor."""
-    return bytes(device.ctrl_transfer(_FROM_DEVICE, _GET_DESCRIPTOR, BOS << 8, 0, length))
 
 
 class _LibusbVersion(ctypes.Structure):

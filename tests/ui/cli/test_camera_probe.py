@@ -11,11 +11,9 @@ import support.emulated_camera.camera
 import usb.core
 from hypothesis import given
 from hypothesis import strategies as st
-from support.emulated_camera import descriptors as sent
 from support.emulated_camera.bootstrap import EIRM, MANIFEST, SBRM, SIRM
 from support.emulated_camera.bus import UsbBus
 from support.emulated_camera.control import ControlChannel, Reply
-from support.emulated_camera.descriptors import Speed
 from support.emulated_camera.faults import ALWAYS, Fault
 from support.emulated_camera.protocol import Status
 from support.emulated_camera.registers import AddressSpace, RegisterAccessError
@@ -29,12 +27,8 @@ from support.emulated_camera.shapes import (
     make_emulated_rig,
 )
 
-from fieldcam.camera.usb3vision.descriptors import (
-    describe_descriptors,
-    interface_classes,
-    split_descriptors,
-)
-from fieldcam.camera.usb3vision.probe import libusb_version, read_blocks, survey_bus
+from fieldcam.camera.usb3vision.descriptors import split_descriptors
+from fieldcam.camera.usb3vision.probe import libusb_version, read_blocks
 from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
 from fieldcam.errors import CameraRefusedError, ExitCode
 from fieldcam.ui.cli import main
@@ -81,48 +75,15 @@ def test_probe_reports_all_camera_details(capsys: Capture, stereo_cameras: Emula
 def test_text_output_matches_json(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     code, out, err = run(capsys, "--serial", RIGHT_SERIAL)
     assert code == ExitCode.OK
-    assert out.count("interface 0.0: class ef/05/00, 2 endpoints") == 2
-    assert "endpoint 83 IN: bulk, wMaxPacketSize 1024" in out
-    assert "companion: bMaxBurst 15" in out and "14 24 01" in out
     assert f"serial number                        {RIGHT_SERIAL}" in out
     assert "= 500 us (20 to 200000)" in out
     assert f"serial number                        {LEFT_SERIAL}" not in out
     assert "Querying the camera on USB port 2-2." in err
 
 
-@pytest.mark.parametrize("speed", list(Speed))
-def test_reported_descriptors_match_the_camera(stereo_cameras: EmulatedRig, speed: Speed) -> None:
-    stereo_cameras.plug(speed)
-    for device, camera in zip(survey_bus().candidates, stereo_cameras.cameras, strict=True):
-        identity = camera.identity
-        plain = sent.device(identity, speed) + sent.configuration(identity, speed)
-        assert (device.descriptors, device.object_store) == (plain, sent.binary_object_store())
-        assert (device.port[0], device.names[2]) == (
-            str(2 - (not device.speed.is_usb3)),
-            identity.serial,
-        )
-
-
-@pytest.mark.parametrize(("usb_class", "found"), [(0xFF, 2), (0x0E, 2), (3, 0), (9, 0)])
-def test_unknown_device_is_listed_but_keyboard_is_not(
-    capsys: Capture,
-    stereo_cameras: EmulatedRig,
-    monkeypatch: pytest.MonkeyPatch,
-    usb_class: int,
-    found: int,
-) -> None:
-    monkeypatch.setattr(sent, "_MISCELLANEOUS", usb_class)
-    document = run_probe(capsys)
-    assert (len(document["devices"]), document["left_out"]) == (found, 2 - found)
-    assert document["cameras"] == []
-    out = run(capsys)[1]
-    assert f"{found} USB devices may be a camera; {2 - found} others" in out
-    assert ("EMU-LEFT-01" in out) == bool(found)
-
-
-def test_no_devices_is_reported(capsys: Capture, usb_bus: UsbBus) -> None:
-    code, out, _ = run(capsys)
-    assert code == ExitCode.OK and out.startswith("0 USB devices may be a camera")
+def test_no_camera_is_no_error(capsys: Capture, usb_bus: UsbBus) -> None:
+    found = run_probe(capsys)
+    assert found["cameras"] == found["uvc"] == []
 
 
 @pytest.mark.parametrize("refused", [0x004, 0x1CC, 0x1F0, SBRM, SBRM + 0x40, SIRM, EIRM, MANIFEST])
@@ -145,14 +106,14 @@ def test_refused_requests_do_not_hide_other_details(
     assert run(capsys)[0] == ExitCode.OK
 
 
-def test_unresponsive_camera_still_has_descriptors(
+def test_unresponsive_camera_does_not_hide_the_other(
     capsys: Capture, stereo_cameras: EmulatedRig
 ) -> None:
     stereo_cameras.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS)
     found = run_probe(capsys)
     assert found["cameras"][0]["registers"] == []
     assert "did not respond after" in found["cameras"][0]["problems"][0]
-    assert len(found["devices"]) == 2 and len(found["cameras"][1]["features"]) > 50
+    assert len(found["cameras"][1]["features"]) > 50
 
 
 @pytest.mark.parametrize("commands", [0, 1, 7, 30, 60, 110])
@@ -176,7 +137,7 @@ def test_unplugged_camera_keeps_partial_report(
     assert reported[0] == min(commands, 46) and (reported[1] > 0) == (commands == 110)
 
 
-def test_busy_camera_still_has_descriptors(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
+def test_busy_camera_is_reported(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     stereo_cameras.cameras[0].faults.arm(Fault.IN_USE, ALWAYS)
     left, right = run_probe(capsys)["cameras"]
     assert "is using the camera" in left["problems"][0] and right["problems"] == []
@@ -187,16 +148,7 @@ def test_forbidden_camera_is_reported_with_udev_rule(capsys: Capture, usb_bus: U
     usb_bus.plug(rig.cameras[0], permitted=False)
     code, out, _ = run(capsys)
     assert code == ExitCode.OK
-    assert "interface 0.0: class ef/05/00" in out and UDEV_RULE in out
-
-
-def test_uvc_camera_needs_no_access_to_its_usb_device(
-    capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(sent, "_MISCELLANEOUS", 0x0E)
-    rig = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
-    usb_bus.plug(rig.cameras[0], permitted=False)
-    assert [device["error"] for device in run_probe(capsys)["devices"]] == [None]
+    assert UDEV_RULE in out
 
 
 @pytest.mark.parametrize("xml", [b"<a", b"", b"<a/>"])
@@ -216,11 +168,9 @@ def test_bundle_has_files_needed_to_write_driver(
     capsys: Capture, stereo_cameras: EmulatedRig, tmp_path: Path
 ) -> None:
     code, out, err = run(capsys, "--out", tmp_path / "bundle.zip")
-    assert code == ExitCode.OK and "README.txt" in err and "interface 0.0" in out
+    assert code == ExitCode.OK and "README.txt" in err and LEFT_SERIAL in out
     with zipfile.ZipFile(tmp_path / "bundle.zip") as archive:
         files = {name: archive.read(name) for name in archive.namelist()}
-    identity = stereo_cameras.cameras[0].identity
-    assert files["usb/2-1.bin"].startswith(sent.device(identity, Speed.SUPER))
     assert b"<RegisterDescription" in files["cameras/2-1/description.xml"]
     assert b"ExposureTime" in files["cameras/2-2/features.txt"]
     assert b"SBRM address" in files["cameras/2-1/registers.txt"]
@@ -260,12 +210,8 @@ def test_the_version_of_libusb_has_three_parts() -> None:
 
 
 @given(raw=st.binary(max_size=80))
-def test_fuzz_any_descriptors_are_described(raw: bytes) -> None:
+def test_fuzz_any_descriptors_are_split_without_loss(raw: bytes) -> None:
     assert b"".join(split_descriptors(raw)) == raw
-    lines = list(describe_descriptors(raw))
-    assert len(lines) == len(list(split_descriptors(raw)))
-    assert all(line.isprintable() for line in lines)
-    assert interface_classes(raw) <= set(range(256))
 
 
 @given(data=st.data())

@@ -22,7 +22,7 @@ def probe(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Try the camera, and report all details of attached ones, including unknown models.
+    """Try the camera, and report the modes, registers and features of attached ones.
 
     Args:
         out: Write a zip bundle for a driver developer; it contains serial numbers.
@@ -62,10 +62,10 @@ def _read_own_files(data: Path | None) -> dict[str, bytes]:
 
 
 def _probe_all(serial: str | None, data: Path | None) -> Findings:
-    """Query the cameras with this serial number, or all for None, and survey the USB bus."""
+    """Query the cameras with this serial number, or all for None, and try one."""
     from fieldcam.camera.discovery import CameraFinder
     from fieldcam.camera.usb3vision.devices import get_cache_folder
-    from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera, survey_bus
+    from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera
     from fieldcam.camera.uvc.devices import list_devices
     from fieldcam.workflows.camera_check import check_camera
 
@@ -75,10 +75,9 @@ def _probe_all(serial: str | None, data: Path | None) -> Findings:
         for camera in choose_cameras(serial):
             narrate(f"Querying the camera on USB port {camera.port}.")
             reports.append(probe_camera(camera, get_cache_folder()))
-    survey = survey_bus()
     finder = CameraFinder(data)
     open_camera = finder.open
     if serial is not None:
         open_camera = partial(finder.open_uvc, uvc[0]) if uvc else finder.open_rig
     narrate("Trying the camera. Any flash fires once.")
-    return Findings(survey, tuple(reports), uvc, check_camera(data, open_camera))
+    return Findings(tuple(reports), uvc, check_camera(data, open_camera))

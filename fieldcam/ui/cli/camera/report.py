@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
-from fieldcam._util.text import format_count, format_table, sanitize
+from fieldcam._util.text import format_table, sanitize
 from fieldcam._version import __version__
 from fieldcam.ui.cli.camera.devices import camera_to_dict, format_camera, format_uvc, uvc_to_dict
 from fieldcam.ui.cli.camera.features import format_features
@@ -19,7 +19,7 @@ from fieldcam.ui.cli.console import get_screen_width
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.bootstrap import ManifestEntry
-    from fieldcam.camera.usb3vision.probe import CameraReport, UsbDevice, UsbInventory
+    from fieldcam.camera.usb3vision.probe import CameraReport
     from fieldcam.camera.uvc.devices import UvcDevice
     from fieldcam.workflows.camera_check import CameraCheck
 
@@ -27,6 +27,7 @@ README = """\
 Where to send this bundle
 -------------------------
 Open a "Camera problem" issue in the repository that you got fieldcam from, and attach it.
+Add the output of `lsusb -v`, which describes the camera even if fieldcam cannot use it.
 
 Contents of this bundle
 -----------------------
@@ -38,9 +39,6 @@ camera.toml         your settings, if you have any
 images/             only with --image: the photo, and the bytes of a refused frame
 versions.txt        versions of fieldcam, Python, the kernel and libusb
 probe.json          everything below and the modes of UVC cameras, as one JSON document
-usb/PORT.bin        a device's raw descriptors: device, configurations and, if present,
-                    the binary object store
-usb/PORT.txt        the same descriptors, decoded
 cameras/PORT/       for each USB3 Vision camera: its registers, its GenICam file
                     (description.xml), its features with their current values, and
                     the requests that it refused (problems.txt)
@@ -49,10 +47,8 @@ PORT is Linux's name for the socket: 2-1.3 is socket 3 of a hub in socket 1 of b
 
 Privacy
 -------
-The bundle contains the names, serial numbers and IDs of USB devices that may be cameras,
-which can include a phone or a webcam. It also contains each camera's user-defined name and
-the versions of your kernel and libraries. It contains no files of yours but those above,
-and nothing about hubs, keyboards or disks.
+The bundle contains the names and serial numbers of attached cameras, including webcams, and
+the versions of your kernel and libraries. It contains no files of yours but those above.
 
 Recording how the camera is triggered
 -------------------------------------
@@ -62,7 +58,7 @@ the USB traffic while the vendor's program takes one photo. On Linux:
 1. Install tshark (Debian, Ubuntu: sudo apt install tshark), and run: sudo modprobe usbmon
 2. A recording contains ALL traffic on the bus, including keystrokes of a USB keyboard.
    Unplug everything else from that bus and type nothing secret. Stop with Ctrl+C.
-3. Find the camera's bus: BUS is the number before the dash in PORT.
+3. Find the camera's bus: BUS is its bus number in `lsusb`, without leading zeros.
 4. Record the startup. Unplug the camera, then run:
        sudo tshark -i usbmonBUS -w start.pcapng
    Plug it in, wait 5 seconds, open the vendor's program, wait for an image, and stop.
@@ -85,7 +81,6 @@ their lengths, order and first bytes matter.
 class Findings:
     """The findings of one probe."""
 
-    survey: UsbInventory
     reports: tuple[CameraReport, ...]
     uvc: tuple[UvcDevice, ...]
     trial: CameraCheck
@@ -107,8 +102,6 @@ def findings_to_dict(findings: Findings) -> dict[str, Any]:
     """Convert the findings to JSON, with bytes in hexadecimal."""
     return {
         "versions": get_versions(),
-        "devices": [_device_to_dict(device) for device in findings.survey.candidates],
-        "left_out": findings.survey.skipped,
         "cameras": [_report_to_dict(report) for report in findings.reports],
         "uvc": [uvc_to_dict(device) for device in findings.uvc],
         "checks": [asdict(check) for check in judge_camera(findings.trial)],
@@ -118,17 +111,14 @@ def findings_to_dict(findings: Findings) -> dict[str, Any]:
 
 def format_findings(findings: Findings) -> Iterator[str]:
     """Format the findings as text."""
-    for device in findings.survey.candidates:
-        yield from format_device(device)
-        yield ""
-    yield _format_summary(findings.survey)
     for report in findings.reports:
-        yield ""
         yield from format_camera(report.camera)
         yield from format_report(report)
+        yield ""
     for camera in findings.uvc:
-        yield from ("", *format_uvc(camera, all_modes=True))
-    yield from ("", *_format_trial(findings.trial))
+        yield from format_uvc(camera, all_modes=True)
+        yield ""
+    yield from _format_trial(findings.trial)
 
 
 def _format_trial(trial: CameraCheck) -> Iterator[str]:
@@ -136,18 +126,6 @@ def _format_trial(trial: CameraCheck) -> Iterator[str]:
     yield from format_checks(judge_camera(trial))
     if trial.status is not None:
         yield from ("", *format_table(list(trial.status.details.items()), "<<"))
-
-
-def format_device(device: UsbDevice) -> Iterator[str]:
-    """Format a USB device and its descriptors."""
-    from fieldcam.camera.usb3vision.descriptors import describe_descriptors
-
-    names = sanitize(" ".join(filter(None, device.names))) or "unnamed"
-    yield f"USB {device.port} (bus {device.bus}, address {device.address}): {names}"
-    for line in describe_descriptors(device.descriptors + device.object_store):
-        yield f"  {line}"
-    if device.error is not None:
-        yield f"  error: {device.error}"
 
 
 def format_report(report: CameraReport) -> Iterator[str]:
@@ -171,14 +149,6 @@ def format_registers(report: CameraReport) -> list[str]:
     return format_table([["block", "address", "register", "content"], *rows], "<><<")
 
 
-def _format_summary(survey: UsbInventory) -> str:
-    """Say how many USB devices may be cameras and how many others were skipped."""
-    found = format_count(len(survey.candidates), "USB device")
-    return (
-        f"{found} may be a camera; {survey.skipped} others (hubs, keyboards, disks) were skipped."
-    )
-
-
 def _format_manifest_entry(entry: ManifestEntry) -> str:
     """Format the version, size and address of one GenICam file stored in the camera."""
     version = ".".join(map(str, entry.file_version))
@@ -187,24 +157,6 @@ def _format_manifest_entry(entry: ManifestEntry) -> str:
         f"Description file {version}, GenApi {schema}, format {entry.file_format}, "
         f"{entry.length} bytes at {entry.address:x}"
     )
-
-
-def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
-    """Convert a USB device's identity, location and descriptors to a JSON object."""
-    vendor, product, serial = device.names
-    return {
-        "usb_id": f"{device.usb_id[0]:04x}:{device.usb_id[1]:04x}",
-        "vendor": vendor,
-        "product": product,
-        "serial": serial,
-        "port": device.port,
-        "bus": device.bus,
-        "address": device.address,
-        "speed": device.speed.name.lower(),
-        "descriptors": device.descriptors.hex(),
-        "object_store": device.object_store.hex(),
-        "error": None if device.error is None else device.error.message,
-    }
 
 
 def _report_to_dict(report: CameraReport) -> dict[str, Any]:
@@ -263,9 +215,6 @@ def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
     yield "probe.json", json.dumps(findings_to_dict(findings), indent=2, allow_nan=False)
     yield "trial.txt", _join_lines(_format_trial(findings.trial))
     yield "camera.log", findings.trial.log
-    for device in findings.survey.candidates:
-        yield f"usb/{device.port}.bin", device.descriptors + device.object_store
-        yield f"usb/{device.port}.txt", _join_lines(format_device(device))
     for report in findings.reports:
         folder = f"cameras/{report.camera.port}"
         yield f"{folder}/registers.txt", _join_lines(format_registers(report))
