@@ -39,7 +39,6 @@ GROUPS = {
     },
     "Compare with the paper": {
         "evaluate-methods": "evaluate.methods:evaluate_methods",
-        "evaluate-study": "evaluate.study:evaluate_study",
         "evaluate-block": "evaluate.block:evaluate",
     },
 }

@@ -1,1 +1,1 @@
-"""Accuracy evaluation, threshold tuning and the simulated growth study."""
+"""Accuracy evaluation and threshold tuning."""

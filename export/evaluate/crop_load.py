@@ -4,14 +4,14 @@ from collections.abc import Sequence
 from enum import StrEnum
 
 from export.data.render_sweeps import DAYS
+from export.evaluate.common import to_visit_date
 from export.evaluate.pass_scores import PassedCluster, estimate_ratio
-from export.evaluate.study_captures import to_study_date
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import Forecast, FruitletForecast, compute_forecast
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
-DATES = to_study_date(DAYS[0]), to_study_date(DAYS[1])
+DATES = to_visit_date(DAYS[0]), to_visit_date(DAYS[1])
 
 
 class Cause(StrEnum):

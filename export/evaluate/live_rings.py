@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from export.evaluate.study_captures import load_pipeline
+from export.evaluate.common import load_pipeline
 from fieldcam.camera.recording import PREVIEW_STEP
 from fieldcam.storage.formats.video import VideoReader
 from fieldcam.tracking.editing import EditableList

@@ -5,10 +5,10 @@ from dataclasses import replace
 from itertools import product
 
 from export.data.render_sweeps import ViewTruth
+from export.evaluate.common import load_pipeline
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
 from export.evaluate.passes import ClusterCount
-from export.evaluate.study_captures import load_pipeline
 from export.evaluate.walks import ClusterWalk, walk_block
 from export.simulator.cameras import CameraPreset
 from fieldcam._util.command_line import Count, PositiveCount

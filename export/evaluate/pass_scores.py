@@ -10,7 +10,7 @@ from functools import cached_property
 import numpy as np
 
 from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
-from export.evaluate.study_captures import to_study_date
+from export.evaluate.common import to_visit_date
 from export.simulator import ClusterPlan
 from fieldcam.tracking.fusion import is_usable
 from fieldcam.tracking.listing import list_fruitlets, list_visits
@@ -119,7 +119,7 @@ def _score_views(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
 
 def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
     for day in DAYS:
-        listed = cluster.lists[to_study_date(day)]
+        listed = cluster.lists[to_visit_date(day)]
         true_mm = cluster.get_sizes_mm(day)
         sized = set()
         for row in listed.fruitlets:
@@ -139,7 +139,7 @@ def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
 
 
 def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
-    first, last = (cluster.lists[to_study_date(day)] for day in DAYS)
+    first, last = (cluster.lists[to_visit_date(day)] for day in DAYS)
     before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
     owners = {row.number: cluster.find_owner(row) for row in first.fruitlets}
     right = set()

@@ -14,11 +14,11 @@ from export.data.render_phone import (
     render_clips,
 )
 from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth, is_windy
+from export.evaluate.common import to_visit_date
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
 from export.evaluate.passes import ClusterCount
-from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
 from fieldcam._util.command_line import Count, PositiveCount
@@ -54,7 +54,7 @@ def load_cluster(season: StoredSeason, block: BlockPlan, index: int) -> PassedCl
     truths = {}
     for day in DAYS:
         views = stored.get(get_start(index, day).date(), ())
-        scans.append(ScanInput(to_study_date(day), views))
+        scans.append(ScanInput(to_visit_date(day), views))
         filmed = plan_clip(block, index, day)
         for view in views:
             taken_at = season.captures[view.id].taken.exposure.taken_at

@@ -11,8 +11,8 @@ import msgspec
 
 from export.common import open_process_pool
 from export.data.render_sweeps import DAYS, ViewTruth, describe_view, is_windy, plan_block
+from export.evaluate.common import get_cache_name, load_pipeline, to_visit_date
 from export.evaluate.pass_scores import PassedCluster
-from export.evaluate.study_captures import get_cache_name, load_pipeline, to_study_date
 from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.hand_held import HandHeldCamera
@@ -101,7 +101,7 @@ class ClusterWalk:
             store.operator = "simulator"
             block_id = store.ensure_block(BlockCreated("Rendered"))
             for day in DAYS:
-                visit = store.ensure_visit(block_id, to_study_date(day))
+                visit = store.ensure_visit(block_id, to_visit_date(day))
                 for attempt in range(MAX_ATTEMPTS):
                     camera = HandHeldCamera(
                         self.block, self.index, day, attempt, is_windy(self.index)
@@ -119,7 +119,7 @@ class ClusterWalk:
         """Return the scans as the app has them. A day without a view gives an empty scan."""
         plan = self.block.clusters[self.index]
         stored = {scan.day: scan for scan in self._season.load_scans(plan.tag_id)}
-        scans = (stored.get(day, ScanInput(day, ())) for day in map(to_study_date, DAYS))
+        scans = (stored.get(day, ScanInput(day, ())) for day in map(to_visit_date, DAYS))
         truths = {key: truth for loop in self.load_loops() for key, truth in loop.truths.items()}
         return PassedCluster(plan, tuple(scans), truths)
 

@@ -24,6 +24,7 @@ import pytest
 from support.factories.clusters import edit_last
 
 from export.data.render_sweeps import DAYS, ViewTruth, plan_block
+from export.evaluate.common import to_visit_date
 from export.evaluate.crop_load import Cause, compare_forecasts, forecast_clusters, split_error
 from export.evaluate.list_errors import SIZE_CLASSES, list_events
 from export.evaluate.operators import Operator, check_cluster
@@ -35,7 +36,6 @@ from export.evaluate.pass_scores import (
     takes_stray,
 )
 from export.evaluate.passes import format_operators, format_report
-from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Presence, Sighting
@@ -66,7 +66,7 @@ def load_loop(light: str, path: Path) -> PassedCluster:
     for index, view in enumerate(stored):
         views[view.day].append(View(str(index), view.result))
         truths[str(index)] = view.truth
-    scans = tuple(ScanInput(to_study_date(day), tuple(views[day])) for day in DAYS)
+    scans = tuple(ScanInput(to_visit_date(day), tuple(views[day])) for day in DAYS)
     return PassedCluster(plan_block(*BLOCKS[light]).clusters[int(path.name[:2])], scans, truths)
 
 
@@ -109,7 +109,7 @@ def test_taps_on_rings_leave_no_false_row_and_gain_rates() -> None:
     checked = check_all(clusters, Operator.ATTENTIVE)
     for cluster in checked:
         for day in DAYS:
-            listed = cluster.lists[to_study_date(day)]
+            listed = cluster.lists[to_visit_date(day)]
             owners = [cluster.find_owner(row) for row in listed.fruitlets if row.refs]
             assert None not in owners and len(set(owners)) == len(owners)
             assert listed.is_confirmed and listed.present == len(cluster.get_sizes_mm(day))
@@ -167,7 +167,7 @@ def test_pairing_by_size_gives_the_agreement_of_the_true_identities() -> None:
             calipers = dict.fromkeys(calipers, Sighting(Presence.FALLEN))
             for fruit, size_mm in loop.get_sizes_mm(day).items():
                 calipers[str(fruit)] = Sighting(Presence.SIZED, rng.normal(size_mm, 0.3))
-            scan = TrialScan(tag_id, to_study_date(day), loop.lists[to_study_date(day)], calipers)
+            scan = TrialScan(tag_id, to_visit_date(day), loop.lists[to_visit_date(day)], calipers)
             scans.append(scan)
             for row in scan.camera.fruitlets:
                 if row.number in scan.camera_mm and (fruit_id := loop.find_owner(row)) is not None:
