@@ -45,14 +45,14 @@ def test_tag_is_detected_and_networks_run(fieldcam: Path, tmp_path: Path) -> Non
 
 def test_demo_and_report_need_no_extra(fieldcam: Path, tmp_path: Path) -> None:
     assert run(fieldcam, "demo", "--headless", data=tmp_path).returncode == 0
-    assert run(fieldcam, "growth", "--report", "report.html", data=tmp_path).returncode == 0
+    assert run(fieldcam, "forecast", "--report", "report.html", data=tmp_path).returncode == 0
 
 
 def test_examples_need_no_extra(fieldcam: Path, tmp_path: Path) -> None:
     for script in ("make_sample_data", "size_pair", "scan_cluster", "forecast_from_calipers"):
         command = [fieldcam.with_name("python"), ROOT / "examples" / f"{script}.py"]
         subprocess.run(command, cwd=tmp_path, check=True)
-    assert run(fieldcam, "growth", data=tmp_path / "season").returncode == 0
+    assert run(fieldcam, "forecast", data=tmp_path / "season").returncode == 0
 
 
 def test_missing_server_library_is_named(fieldcam: Path, tmp_path: Path) -> None:

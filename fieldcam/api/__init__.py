@@ -1,4 +1,4 @@
-"""The public Python API, which the package root exports. `size` and `growth` are built on it.
+"""The public Python API, which the package root exports. `size` and `forecast` are built on it.
 
 Read `pairs.py` first. The examples use the files that `examples/make_sample_data.py` writes. Large
 libraries are imported inside the functions that need them, so that reading a caliper table does not

@@ -67,7 +67,7 @@ class Block:
             baseline: The visit whose clusters are counted. By default, the first that was not cut
                 short.
             answers: Answers to questions about the data, such as {"skipped": "none"}. They are
-                named like the options of `fieldcam growth`.
+                named like the options of `fieldcam forecast`.
             associate: How to match fruitlets between captures: "geometry" (the default), "paper"
                 or "size-order".
             same_day: How to combine a fruitlet's sizes in the views of a day: "mean" or "larger".

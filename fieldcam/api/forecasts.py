@@ -65,7 +65,7 @@ class Forecast:
         return self.details.prediction.fruit_per_tree
 
     def to_dict(self) -> Record:
-        """Return the document that `fieldcam growth --json` prints."""
+        """Return the document that `fieldcam forecast --json` prints."""
         from fieldcam.report.documents.growth import growth_document
 
         details = self.details
@@ -81,7 +81,7 @@ class Forecast:
         return [{key: fruitlet[key] for key in keys} for fruitlet in self.to_dict()["fruitlets"]]
 
     def to_html(self) -> str:
-        """Return the printable page of `fieldcam growth --report`."""
+        """Return the printable page of `fieldcam forecast --report`."""
         from fieldcam.report.growth_page import render_forecast_page
 
         return render_forecast_page(self.details)
@@ -169,7 +169,7 @@ class Calipers:
             baseline: The visit whose clusters are counted. By default, the first that was not cut
                 short.
             answers: Answers to questions about the data, such as {"skipped": "none"}. They are
-                named like the options of `fieldcam growth`.
+                named like the options of `fieldcam forecast`.
             ignore_unread: States that `unread` doesn't matter, as in `read_calipers`.
 
         Raises:

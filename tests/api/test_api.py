@@ -191,12 +191,12 @@ def test_flags_and_callbacks_of_the_wrong_type_are_input_errors() -> None:
 def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
     table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
     options = ("--calipers", "gala.csv", "--bloom-clusters", 70, "--target", 110, "--json")
-    assert table.to_dict() == json.loads(run(capsys, "growth", *options)[1])
+    assert table.to_dict() == json.loads(run(capsys, "forecast", *options)[1])
     folder = grown_field(tmp_path / "field")
     with fieldcam.open(folder) as data:
         block = data.block("North")
         stored = block.forecast()
-    assert stored.to_dict() == json.loads(run(capsys, "--data", folder, "growth", "--json")[1])
+    assert stored.to_dict() == json.loads(run(capsys, "--data", folder, "forecast", "--json")[1])
     assert "THIN AGAIN" in table._repr_html_()
     assert "NO RECOMMENDATION" in stored._repr_html_()
     with pytest.raises(fieldcam.InputError, match="closed"):

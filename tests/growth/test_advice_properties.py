@@ -20,7 +20,7 @@ from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Question
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.types import SizeSource
-from fieldcam.ui.cli.growth_text import format_growth
+from fieldcam.ui.cli.forecast_text import format_forecast
 
 pytestmark = pytest.mark.integration
 SIZES = st.integers(10, 300).map(lambda tenths: str(tenths / 10))
@@ -62,7 +62,7 @@ def test_fuzz_no_table_gives_an_exception_or_nan(
     except InputError:
         return
     json.dumps(forecast.to_dict(), allow_nan=False)
-    assert not re.search(r"\bnan\b", "\n".join(format_growth(forecast.details, True)))
+    assert not re.search(r"\bnan\b", "\n".join(format_forecast(forecast.details, True)))
 
 
 def simulate_rows(problem: Problem, seed: int, folder: Path) -> list[list[str]]:
@@ -105,7 +105,7 @@ def test_printed_figures_imply_the_printed_advice(
     limits = forecast_rows(rows, path, 100).to_dict()["crop"]["interval90_fruit_per_tree"]
     assume(limits is not None)  # An overthinned block may have no reference.
     forecast = forecast_rows(rows, path, max(limits[limit] + offset / 10, 1))
-    text = "\n".join(format_growth(forecast.details))
+    text = "\n".join(format_forecast(forecast.details))
     printed = re.search(r"fruit/tree \(90% CI (\d+)–(\d+)\), target ([\d.]+)", text)
     assert printed is not None
     low, high, target = map(float, printed.groups())

@@ -15,7 +15,7 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, ClusterCount, Presence, SizeSource
-from fieldcam.ui.cli.growth_text import format_growth
+from fieldcam.ui.cli.forecast_text import format_forecast
 
 CLUSTERS, LISTED = 60, 4
 PLAN = CropPlan(CLUSTERS, 50)
@@ -126,7 +126,7 @@ def test_every_form_of_the_report_says_whether_the_camera_was_checked(
     counted: list[int], wording: str
 ) -> None:
     summary = summarize_forecast(compute_growth_report(make_block(counted), plan=PLAN))
-    assert sum(wording in line for line in format_growth(summary)) == 1
+    assert sum(wording in line for line in format_forecast(summary)) == 1
     assert wording in render_forecast_page(summary)
     assert wording in growth_document(summary)["counts"]["text"]
 

@@ -60,7 +60,7 @@ def test_date_warning_comes_first(
     tmp_path: Path, capsys: Capture, visits: tuple[str, ...], code: str
 ) -> None:
     calipers = table(tmp_path / "sizes.csv", days(*visits))
-    _, out, _ = run(capsys, "growth", "--calipers", calipers, "--json")
+    _, out, _ = run(capsys, "forecast", calipers, "--json")
     assert json.loads(out)["warnings"][0]["code"] == code
 
 

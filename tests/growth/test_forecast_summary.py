@@ -18,7 +18,7 @@ from fieldcam.report.summary import (
     WarningSummary,
     summarize_forecast,
 )
-from fieldcam.ui.cli.growth_text import format_gauge, format_growth
+from fieldcam.ui.cli.forecast_text import format_forecast, format_gauge
 from fieldcam.ui.tui.text import growth as screen
 
 
@@ -41,7 +41,7 @@ def test_every_form_shows_the_summary_and_not_its_source(summary: ForecastSummar
     on_screen: list[object] = [screen.build_advice_band(changed), *screen.format_details(changed)]
     on_screen += [*screen.list_figures(changed), *screen.list_cluster_rows(changed)]
     forms = (
-        "\n".join(format_growth(changed, details=True)),
+        "\n".join(format_forecast(changed, details=True)),
         str(on_screen),
         render_forecast_page(changed),
         str(growth_document(changed)),

@@ -20,7 +20,7 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
-from fieldcam.ui.cli.growth_text import format_growth
+from fieldcam.ui.cli.forecast_text import format_forecast
 from fieldcam.ui.tui.text.growth import list_figures
 
 
@@ -35,7 +35,7 @@ def test_one_cluster_gives_no_block_interval() -> None:
     document = growth_document(summarize_forecast(growth))
     assert document["interval90_pct"] is None and document["crop"]["verdict"] is None
     assert document["crop"]["interval90_fruit_per_tree"] is None
-    text = "\n".join(format_growth(summarize_forecast(growth)))
+    text = "\n".join(format_forecast(summarize_forecast(growth)))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
     assert "one cluster" in extract_page_text(render_forecast_page(summarize_forecast(growth)))
     assert not any(" to " in caption for _, caption in list_figures(summarize_forecast(growth)))

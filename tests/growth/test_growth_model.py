@@ -34,7 +34,7 @@ from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import basis_lines
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
-from fieldcam.ui.cli.growth_text import format_growth
+from fieldcam.ui.cli.forecast_text import format_forecast
 
 
 def state_of(found: Forecast, name: str) -> FruitletState:
@@ -344,7 +344,7 @@ def test_uncertain_matches_give_no_rates_even_if_there_are_no_others(certain: in
     assert len(summary.uncertain_matches) == 40 - certain
     assert summary.advice.cause is WarningCode.TOO_FEW_RATES
     assert (growth_document(summary)["set_pct_of_initial"] is None) == (not certain)
-    assert render_forecast_page(summary) and list(format_growth(summary, details=True))
+    assert render_forecast_page(summary) and list(format_forecast(summary, details=True))
 
 
 @pytest.mark.parametrize("day_4", [11.0, Presence.SEEN, Presence.NOT_SEEN])

@@ -32,7 +32,7 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
-from fieldcam.ui.cli.growth_text import format_growth
+from fieldcam.ui.cli.forecast_text import format_forecast
 
 CLUSTERS = 40
 PLAN = CropPlan(CLUSTERS, 50)
@@ -175,7 +175,7 @@ def test_only_a_cameras_report_counts_the_rates() -> None:
         summarize_forecast(compute_growth_report(replace(block, source=source)))
         for source in (SizeSource.CAMERA, SizeSource.CALIPERS)
     )
-    assert "Growth rates: 120 of 150 fruitlets (80%)" in format_growth(camera)
+    assert "Growth rates: 120 of 150 fruitlets (80%)" in format_forecast(camera)
     expected = {"rated": 120, "on_tree": 150, "not_seen": 0, "unscanned_clusters": 0}
     assert growth_document(camera)["completeness"] == expected
     assert growth_document(calipers)["completeness"] is None

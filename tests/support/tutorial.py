@@ -15,8 +15,8 @@ OUTPUT = re.compile(r"(<!-- generated: (\w+) -->\n\n)(?:    .*\n|\n(?=    ))*")
 
 def regenerate_tutorial(season: Path) -> str:
     """Return the tutorial with the current output for a walked demo."""
-    with redirect_stdout(io.StringIO()) as growth:
-        main(["--data", str(season), "growth"])
-    outputs = {"growth": "\n\n".join(growth.getvalue().split("\n\n")[:3])}
+    with redirect_stdout(io.StringIO()) as forecast:
+        main(["--data", str(season), "forecast"])
+    outputs = {"forecast": "\n\n".join(forecast.getvalue().split("\n\n")[:3])}
     text = TUTORIAL.read_text(encoding="utf-8")
     return OUTPUT.sub(lambda found: f"{found[1]}{indent(outputs[found[2]], '    ')}\n", text)

@@ -60,8 +60,8 @@ def test_windows_office_receives_and_confirms_a_linux_laptop(
     run(tmp_path, "--data büro office ingest stick")
     run(tmp_path, "--data büro verify")
     capsys.readouterr()
-    assert main([*laptop, "growth", "--json"]) == 0
-    here, there = capsys.readouterr().out, run(tmp_path, "--data büro growth --json")
+    assert main([*laptop, "forecast", "--json"]) == 0
+    here, there = capsys.readouterr().out, run(tmp_path, "--data büro forecast --json")
     assert summarize(there) == summarize(here)
 
     (receipts,) = (tmp_path / "stick/receipts").iterdir()
@@ -92,5 +92,5 @@ def test_photos_are_simulated_sized_reprocessed_and_exported(tmp_path: Path) -> 
     shutil.copy(VISITS[0].video, tmp_path / "walk.mp4")
     run(tmp_path, "--data video import walk.mp4 --block North --calibration camera.yml")
     run(tmp_path, "--data again recover --yes")
-    run(tmp_path, "--data season growth --report forecast.html")
+    run(tmp_path, "--data season forecast --report forecast.html")
     assert (tmp_path / "forecast.html").stat().st_size > 10_000

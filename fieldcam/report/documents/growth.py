@@ -1,4 +1,4 @@
-"""The JSON document of `fieldcam growth --json`."""
+"""The JSON document of `fieldcam forecast --json`."""
 
 from dataclasses import asdict, fields
 

@@ -321,7 +321,7 @@ class FolderLock:
                 raise StorageError(
                     f"Cannot write {path}: {error.strerror}.",
                     "Check who owns the data folder, and make sure that its disk is not"
-                    " read-only. `fieldcam growth`, `evaluate` and `export`"
+                    " read-only. `fieldcam forecast`, `evaluate` and `export`"
                     " work without write access.",
                 ) from error
             raise to_storage_error(path, error) from error

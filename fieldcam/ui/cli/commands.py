@@ -14,7 +14,10 @@ from fieldcam.ui.web.addresses import ListenAddress, parse_address
 
 COMMANDS = {
     "Everyone": {
-        "growth": ("growth:growth", "Predict fruit set and recommend whether to thin again."),
+        "forecast": (
+            "forecast:print_forecast",
+            "Predict fruit set and recommend whether to thin again.",
+        ),
         "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
         "import": (
             "imports:import_captures",
@@ -80,6 +83,8 @@ COMMANDS = {
 The summary repeats the first line of the docstring, so that listing the commands imports none.
 """
 NAMES = tuple(name for commands in COMMANDS.values() for name in commands)
+ALIASES = {"growth": "forecast:print_forecast"}
+"""The former names that still work, but that no help lists."""
 COMMON_HEADINGS = ("Everyone", "With a camera")
 """The headings that `--help` shows. `--help-all` shows the others too."""
 DATA_HELP = "The data folder (default: FIELDCAM_DATA, or the user's data folder)."
@@ -123,6 +128,8 @@ def build_commands(show_all: bool, described: Container[str]) -> App:
         for index, (name, (path, summary)) in enumerate(commands.items()):
             text = None if name in described else summary
             app.command(f"fieldcam.ui.cli.{path}", name, help=text, group=group, sort_key=index)
+    for name, path in ALIASES.items():
+        app.command(f"fieldcam.ui.cli.{path}", name, show=False)
     app.command(_print_all_commands, "--help-all", group=OPTIONS)
     app.command(_print_version, "--version", group=OPTIONS)
     return app
@@ -133,7 +140,7 @@ def build_app(show_all: bool = False, described: Container[str] = ()) -> App:
     commands = build_commands(show_all, described)
 
     # An option of the whole program would otherwise appear in the help of every command.
-    is_for_app = not any(name in described for name in NAMES if name != "demo")
+    is_for_app = not any(name in described for name in (*NAMES, *ALIASES) if name != "demo")
 
     @commands.meta.default
     def fieldcam(

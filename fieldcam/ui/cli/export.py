@@ -93,12 +93,12 @@ def export_wide(out: Path, /, *, block: OneBlock = None, data: DataFolder = None
     write_target(out, format_wide_table(record).encode())
     narrate(
         f"Wrote {format_count(len(record.fruitlets), 'fruitlet')} of block {record.name} to"
-        f" {out}. Read it with `fieldcam growth --calipers {out}`."
+        f" {out}. Read it with `fieldcam forecast {out}`."
     )
 
 
 def _load_measured_season(block: str | None, data: Path | None) -> StoredSeason:
-    """Return the season that `fieldcam growth` would use, or raise InputError if it is empty."""
+    """Return the season that `fieldcam forecast` would use, or raise InputError if it is empty."""
     with open_data(data) as store:
         season = choose_season(store, block, visits=2)
     if not any(visit.scanned for visit in season.visits.values()):

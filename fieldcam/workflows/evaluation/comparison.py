@@ -285,7 +285,7 @@ def _check_growth(whole_block: BlockForecasts, shared: ComparedForecast) -> Iter
     shared_error = abs(fruit.difference) / fruit.calipers if fruit.calipers else 0.0
     if abs(whole_block.error) > shared_error + MAX_LEFT_OUT_ERROR:
         text = (
-            f"`fieldcam growth` is off by {whole_block.error:+.0%}, which is more than in the"
+            f"`fieldcam forecast` is off by {whole_block.error:+.0%}, which is more than in the"
             " clusters that both methods measured. Check the scans that are still to do."
         )
         yield TrialWarning(TrialWarningCode.GROWTH_DIFFERS, text)

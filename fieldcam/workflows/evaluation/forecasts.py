@@ -53,7 +53,7 @@ class ComparedForecast:
 
 @dataclass(frozen=True, slots=True)
 class BlockForecasts:
-    """The persisting fruit per cluster, as `fieldcam growth` and as the calipers predict it."""
+    """The persisting fruit per cluster, as `fieldcam forecast` and as the calipers predict it."""
 
     clusters: int
     """All that the calipers measured, including those that the camera's forecast leaves out."""

@@ -59,7 +59,7 @@ def format_headline(comparison: CaliperComparison) -> Iterator[str]:
             yield "A difference may be due to the table's fruit numbers. See the warnings."
     if (whole_block := comparison.whole_block) is not None:
         yield (
-            f"In all {format_count(whole_block.clusters, 'cluster')}, `fieldcam growth` predicts"
+            f"In all {format_count(whole_block.clusters, 'cluster')}, `fieldcam forecast` predicts"
             f" {whole_block.growth:.2f} fruit per cluster, and the calipers"
             f" {whole_block.calipers:.2f} ({whole_block.error:+z.0%})."
         )

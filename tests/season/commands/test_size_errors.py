@@ -77,16 +77,16 @@ def test_growth_and_screens_use_the_same_mean_size(capsys: Capture, tmp_path: Pa
         read(walk, walk.visit(LATER_DAYS), SECOND_VIEW, 30)
         listed = walk.season.load_list(11, DAYS[1])
         assert sorted(each.diameter_mm or 0 for each in listed.fruitlets) == pytest.approx(MEANS_MM)
-    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    _, out, _ = run(capsys, "forecast", "--data", field, "--json")
     of_cluster = [each for each in json.loads(out)["fruitlets"] if each["tag"] == 11]
     end = str(DAYS[1])
     found = [(each["sizes_mm"][end], each["sds_mm"][end]) for each in of_cluster]
     assert sorted(mm for mm, _ in found) == pytest.approx(MEANS_MM)
     page = tmp_path / "north.html"
-    run(capsys, "growth", "--data", field, "--report", page)
+    run(capsys, "forecast", "--data", field, "--report", page)
     text = extract_page_text(page.read_text())
     assert f"9.00 ±0.10 → 11.90 ±{max(found)[1]:.2f} will set" in text
-    _, out, _ = run(capsys, "growth", "--data", field, "--json", "--associate", "paper")
+    _, out, _ = run(capsys, "forecast", "--data", field, "--json", "--associate", "paper")
     sizes = [each["sizes_mm"].get(end) for each in json.loads(out)["fruitlets"]]
     assert 12.0 in sizes and 9.2 in sizes
 
@@ -94,6 +94,6 @@ def test_growth_and_screens_use_the_same_mean_size(capsys: Capture, tmp_path: Pa
 @pytest.mark.integration
 def test_unknown_sds_are_omitted(capsys: Capture, tmp_path: Path) -> None:
     field, page = grown_field(tmp_path / "field"), tmp_path / "north.html"
-    _, out, _ = run(capsys, "growth", "--data", field, "--json", "--report", page)
+    _, out, _ = run(capsys, "forecast", "--data", field, "--json", "--report", page)
     assert all(each["sds_mm"] == {} for each in json.loads(out)["fruitlets"])
     assert "9.0 → 12.0 will set" in extract_page_text(page.read_text())

@@ -1,4 +1,4 @@
-"""`fieldcam growth` on a stored block, and its HTML report."""
+"""`fieldcam forecast` on a stored block, and its HTML report."""
 
 import json
 from pathlib import Path
@@ -42,7 +42,7 @@ def field(tmp_path: Path) -> Path:
 def test_a_stored_block_is_forecast(
     capsys: Capture, field: Path, options: list[str], persist: int
 ) -> None:
-    code, out, _ = run(capsys, "growth", "--data", field, "--json", *options)
+    code, out, _ = run(capsys, "forecast", "--data", field, "--json", *options)
     found = json.loads(out)
     assert code == ExitCode.OK
     assert (found["block"], found["from"], found["to"]) == ("North", *map(str, DAYS))
@@ -70,7 +70,7 @@ def test_block_and_cluster_have_the_sizes_behind_the_forecast(
         photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])
         (block,) = load_block_days(walk.season)[1:]
         of_clusters = [walk.season.load_list(tag, DAYS[1]) for tag in (11, 12)]
-    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    _, out, _ = run(capsys, "forecast", "--data", field, "--json")
     day = str(DAYS[1])
     sizes = sorted(
         each["sizes_mm"][day] for each in json.loads(out)["fruitlets"] if day in each["sizes_mm"]
@@ -86,11 +86,11 @@ def test_default_is_newest_block_with_two_visits(capsys: Capture, field: Path) -
             store.ensure_block(BlockCreated("South, upper", "Home", "Gala", 2026)), DAYS[1]
         )
         store.ensure_block(BlockCreated("East", "Home", "Gala", 2026))
-    _, out, err = run(capsys, "growth", "--data", field, "--json")
+    _, out, err = run(capsys, "forecast", "--data", field, "--json")
     assert json.loads(out)["block"] == "North"
     assert 'Using "North", one of 3 blocks.' in err
     assert "2 of 2 clusters" in err
-    refused = run(capsys, "growth", "--data", field, "--block", "West")
+    refused = run(capsys, "forecast", "--data", field, "--block", "West")
     assert 'Blocks: "East", "North", "South, upper".' in refused[2]
 
 
@@ -104,11 +104,11 @@ def test_qualified_name_selects_among_same_named_blocks(capsys: Capture, field: 
         with pytest.raises(InputError, match="3 blocks are named"):
             store.ensure_block(BlockCreated("North"))
         assert store.ensure_block(BlockCreated(full)) == known
-    _, out, err = run(capsys, "growth", "--data", field, "--json")
+    _, out, err = run(capsys, "forecast", "--data", field, "--json")
     assert f'Using "{full}"' in err
     assert json.loads(out)["block"] == full
-    assert run(capsys, "growth", "--data", field, "--json", "--block", full)[1] == out
-    refused = run(capsys, "growth", "--data", field, "--block", "North, Fuji")
+    assert run(capsys, "forecast", "--data", field, "--json", "--block", full)[1] == out
+    refused = run(capsys, "forecast", "--data", field, "--block", "North, Fuji")
     assert_one_line_error(*refused, ExitCode.BAD_INPUT)
     assert 'Specify "North, Fuji, 2025" or "North, Fuji, 2024".' in refused[2]
 
@@ -120,7 +120,7 @@ def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
         rejected = [walk.take(visit, tag).key for tag in (21, 21, 22, 22)][-1]
         walk.discard(rejected)
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
-    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    _, out, _ = run(capsys, "forecast", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert document["unanalyzed_captures"].startswith("Photos of 3 clusters are not analyzed (2")
 
@@ -135,7 +135,7 @@ def test_interrupted_scans_are_reported(capsys: Capture, field: Path) -> None:
         turned_down = walk.take(visit, 23).key
         walk.read(turned_down, 23)
         walk.discard(turned_down)
-    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    _, out, _ = run(capsys, "forecast", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert "2 clusters" in document["undecided_captures"]
 
@@ -144,7 +144,7 @@ def test_report_shows_each_cluster_with_its_photo(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     page = tmp_path / "north.html"
-    code, _, err = run(capsys, "growth", "--data", field, "--report", page)
+    code, _, err = run(capsys, "forecast", "--data", field, "--report", page)
     assert code == ExitCode.OK and str(page) in err
     text = page.read_text()
     assert text.count("data:image/jpeg;base64,") == 2
@@ -156,7 +156,7 @@ def test_report_works_without_image_files(capsys: Capture, field: Path, tmp_path
     for file in (field / "objects").rglob("*.pgm"):
         file.unlink()
     page = tmp_path / "north.html"
-    code, _, _ = run(capsys, "growth", "--data", field, "--report", page)
+    code, _, _ = run(capsys, "forecast", "--data", field, "--report", page)
     assert code == ExitCode.OK
     # A strip without photos still shows the sizes.
     assert page.read_text().count("data:image/jpeg;base64,") == 2
@@ -170,7 +170,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     table.write_text(format_wide_table(record))
     page = tmp_path / "gala.html"
     plan = ("--bloom-clusters", 100, "--target", 1, "--sprayed", "2026-05-11")
-    code, _, _ = run(capsys, "growth", "--calipers", table, *plan, "--report", page)
+    code, _, _ = run(capsys, "forecast", table, *plan, "--report", page)
     assert code == ExitCode.OK
     text = extract_page_text(page.read_text())
     assert "Fruit set of gala" in text and "NO RECOMMENDATION" in text and "spray 11 May" in text
@@ -180,7 +180,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     ("options", "says"),
     [
         (["--block", "South"], 'Blocks: "North".'),
-        (["--target", "50"], "--target requires --calipers"),
+        (["--target", "50"], "--target requires a caliper table"),
         (["--report", "page.pdf"], "must end in .html"),
         (["--report", "nowhere/page.html"], "nowhere"),
         (["--associate", "magic"], "magic"),
@@ -190,7 +190,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
 def test_impossible_forecast_gives_one_line_error(
     capsys: Capture, field: Path, options: list[str], says: str
 ) -> None:
-    done = run(capsys, "growth", "--data", field, *options)
+    done = run(capsys, "forecast", "--data", field, *options)
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert says in done[2]
 
@@ -199,10 +199,10 @@ def test_block_without_visits_is_reported(capsys: Capture, tmp_path: Path) -> No
     folder = tmp_path / "new"
     with small_store(folder) as store:
         StoredWalk(store)
-    assert_one_line_error(*run(capsys, "growth", "--data", folder), ExitCode.BAD_INPUT)
+    assert_one_line_error(*run(capsys, "forecast", "--data", folder), ExitCode.BAD_INPUT)
 
 
 def test_date_without_visit_is_reported_after_tracking(capsys: Capture, field: Path) -> None:
-    code, out, err = run(capsys, "growth", "--data", field, "--from", "2026-05-20")
+    code, out, err = run(capsys, "forecast", "--data", field, "--from", "2026-05-20")
     assert (code, out) == (ExitCode.BAD_INPUT, "")
     assert err.splitlines()[-1].startswith("fieldcam: Block North was not measured on 2026-05-20.")

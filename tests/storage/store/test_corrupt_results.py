@@ -42,7 +42,7 @@ def test_corrupt_result_is_left_out_and_reported(
 ) -> None:
     harm(find_first_result(folder := grown_field(tmp_path / "data")))
     forget_caches()
-    code, out, _ = run(capsys, "--data", folder, "growth", "--json")
+    code, out, _ = run(capsys, "--data", folder, "forecast", "--json")
     warnings = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert code == ExitCode.OK and "tag 11 on 21 May 2026, view 1" in warnings["corrupt_results"]
     code, _, err = run(capsys, "--data", folder, "export", "csv", tmp_path / "sizes.csv")

@@ -23,7 +23,7 @@ def test_intact_folder_is_readable(tmp_path: Path) -> None:
     folder = grown_field(tmp_path / "data")
     with read_only(folder) as place:
         assert count_captures(place) == 4
-        with pytest.raises(StorageError, match="`fieldcam growth`"):
+        with pytest.raises(StorageError, match="`fieldcam forecast`"):
             open_store(place, DataKind.FIELD)
 
 

@@ -61,7 +61,7 @@ def test_no_user_directory_still_finds_cameras(tmp_path: Path) -> None:
     ("command", "code"),
     [
         (["models", "list"], ExitCode.OK),
-        (["growth"], ExitCode.STORAGE),
+        (["forecast"], ExitCode.STORAGE),
         (["doctor"], ExitCode.STORAGE),
         (["demo", "--headless"], ExitCode.STORAGE),
     ],
@@ -83,7 +83,7 @@ def test_invalid_user_folder_is_reported(monkeypatch: pytest.MonkeyPatch, kind: 
     assert "--data" in refused.value.hint
 
 
-@pytest.mark.parametrize("command", [["--data", "", "growth"], ["growth", "--data", ""]])
+@pytest.mark.parametrize("command", [["--data", "", "forecast"], ["forecast", "--data", ""]])
 def test_an_empty_name_is_not_the_current_folder(capsys: Capture, command: list[str]) -> None:
     assert main(command) == ExitCode.BAD_INPUT
     assert "Invalid value for --data: the folder name is empty" in capsys.readouterr().err

@@ -143,7 +143,7 @@ def test_contradiction_is_shown_until_it_is_resolved(
         correct(laptop, name)
     expected, data = forecast(farm.machines[kept]), ("--data", farm.office.path)
     farm.sync_all()
-    warnings = json.loads(run(capsys, *data, "growth", "--json")[1])["warnings"]
+    warnings = json.loads(run(capsys, *data, "forecast", "--json")[1])["warnings"]
     assert "conflicts" in [each["code"] for each in warnings]
     (conflict,) = json.loads(run(capsys, *data, "office", "status", "--json")[1])["conflicts"]
     (claim,) = (c for c in conflict["claims"] if c["device"] == farm.machines[kept].device)
@@ -177,7 +177,7 @@ def test_record_removed_from_the_remote_gives_a_warning(tmp_path: Path, capsys: 
     removed.unlink()
     data = "--data", farm.two.path
     assert "2 records missing" in run(capsys, *data, "sync", farm.inbox, "--pull")[2]
-    warnings = json.loads(run(capsys, *data, "growth", "--json")[1])["warnings"]
+    warnings = json.loads(run(capsys, *data, "forecast", "--json")[1])["warnings"]
     assert "missing_records" in [each["code"] for each in warnings]
 
 

@@ -26,10 +26,10 @@ printf '%s\\n' "${COMPREPLY[@]}"
         ("fieldcam exp", {"export"}),
         ("fieldcam export c", {"csv", "coco"}),
         ("fieldcam size --stereo ", {"raft", "sgbm"}),
-        ("fieldcam growth --calip", {"--calipers"}),
-        ("fieldcam growth --calipers ", {"script", r"north\ 1.csv"}),
+        ("fieldcam forecast --calip", {"--calipers"}),
+        ("fieldcam forecast ", {"script", r"north\ 1.csv"}),
         ("fieldcam --data ", {"script", r"north\ 1.csv"}),
-        ("fieldcam --data x gro", {"growth"}),
+        ("fieldcam --data x fore", {"forecast"}),
         ("fieldcam nothing-like-it", {""}),
     ],
 )

@@ -27,8 +27,8 @@ def test_the_table_gives_the_forecast_of_the_block(
     code, printed, err = run(capsys, "export", "wide", out, "--data", field)
     assert (code, printed) == (ExitCode.OK, "")
     assert "Wrote 8 fruitlets of block North" in err
-    stored = json.loads(run(capsys, "growth", "--data", field, "--json")[1])
-    table = json.loads(run(capsys, "growth", "--calipers", out, "--json")[1])
+    stored = json.loads(run(capsys, "forecast", "--data", field, "--json")[1])
+    table = json.loads(run(capsys, "forecast", out, "--json")[1])
     for field_name in ("from", "to", "initial", "persist", "not_seen", "fallen"):
         assert table[field_name] == stored[field_name]
     assert table["reference"]["corrected_mm_per_day"] == pytest.approx(

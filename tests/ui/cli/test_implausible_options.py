@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from support.cli import Capture, run
 
-CROP = ("growth", "--calipers", "missing.csv", "--bloom-clusters")
+CROP = ("forecast", "missing.csv", "--bloom-clusters")
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ def field(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def smallest_mm(capsys: Capture, field: Path) -> float:
     """Return the smallest first-day diameter in the forecast."""
-    code, out, _ = run(capsys, "growth", "--data", field, "--json")
+    code, out, _ = run(capsys, "forecast", "--data", field, "--json")
     assert code == ExitCode.OK
     sizes: list[float] = [f["sizes_mm"]["2026-05-21"] for f in json.loads(out)["fruitlets"]]
     return min(sizes)

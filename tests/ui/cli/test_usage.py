@@ -21,7 +21,7 @@ def iter_commands(app: App) -> Iterator[App]:
 @pytest.mark.parametrize(
     ("line", "named", "command"),
     [
-        ("grwth", "growth", "fieldcam"),
+        ("forcast", "forecast", "fieldcam"),
         ("--data", "--data", "fieldcam"),
         ("camera", "command", "fieldcam camera"),
         ("camera lst", "list", "fieldcam camera"),
@@ -33,9 +33,9 @@ def iter_commands(app: App) -> Iterator[App]:
         ("size a --calibration", "--calibration requires", "fieldcam size"),
         ("backup", "FOLDER is required", "fieldcam backup"),
         ("backup --folder x", "--folder", "fieldcam backup"),
-        ("growth --target 1,2,3", "--target", "fieldcam growth"),
-        ("growth --from none", "--from", "fieldcam growth"),
-        ("growth --blank none", "unmeasured", "fieldcam growth"),
+        ("forecast --target 1,2,3", "--target", "fieldcam forecast"),
+        ("forecast --from none", "--from", "fieldcam forecast"),
+        ("forecast --blank none", "unmeasured", "fieldcam forecast"),
         ("reprocess --use --back", "--back", "fieldcam reprocess"),
         ("camera features --xml a --serial b", "--serial", "fieldcam camera features"),
         ("size a b --calibration c --tag 0 --without-tag", "--without-tag", "fieldcam size"),

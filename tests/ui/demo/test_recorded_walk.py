@@ -58,7 +58,7 @@ def test_each_fruitlet_gets_its_own_size_and_rate(walked_demo: WalkedDemo) -> No
 def test_data_folder_has_two_finished_visits_and_the_same_advice(
     walked_demo: WalkedDemo, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["--data", str(walked_demo.folder), "growth", "--json"]) == ExitCode.OK
+    assert main(["--data", str(walked_demo.folder), "forecast", "--json"]) == ExitCode.OK
     growth = json.loads(capsys.readouterr().out)
     assert growth["recommendation"]["code"] == walked_demo.document["recommendation"]["code"]
     assert growth["recommendation"]["code"] != "none" and growth["not_seen"] == 0

@@ -52,7 +52,7 @@ def test_left_halves_of_the_demo_give_its_true_growth(
         assert (first_mm, second_mm) == pytest.approx((before[key], after[key]), abs=0.3)
         rate = (after[key] - before[key]) / 4
         assert (second_mm - first_mm) / 4 == pytest.approx(rate, abs=0.07)
-    _, out, _ = run(capsys, "growth", "--block", BLOCK, "--json", "--data", phone_season.data)
+    _, out, _ = run(capsys, "forecast", "--block", BLOCK, "--json", "--data", phone_season.data)
     forecast = json.loads(out)
     assert (forecast["measured_by"], forecast["persist"], forecast["abscise"]) == ("phone", 3, 1)
     assert "experimental" in forecast["notes"][0]

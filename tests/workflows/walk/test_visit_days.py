@@ -110,5 +110,5 @@ def test_export_and_forecast_have_the_corrected_day(tmp_path: Path, capsys: Capt
         "diam.2026-05-21",
         "diam.2026-05-26",
     ]
-    _, output, _ = run(capsys, "--data", folder, "growth")
+    _, output, _ = run(capsys, "--data", folder, "forecast")
     assert "2026-05-26" in output and "2026-05-25" not in output

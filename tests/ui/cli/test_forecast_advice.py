@@ -1,4 +1,4 @@
-"""`fieldcam growth` on caliper tables for which earlier versions gave wrong advice or none."""
+"""`fieldcam forecast` on caliper tables for which earlier versions gave wrong advice or none."""
 
 import json
 import re
@@ -21,7 +21,7 @@ PLAN = ("--bloom-clusters", "70", "--target", "110")
 
 
 def growth(capsys: Capture, table: str | Path, *options: str) -> Any:  # noqa: ANN401
-    code, out, err = run(capsys, "growth", "--calipers", TABLES / table, "--json", *options)
+    code, out, err = run(capsys, "forecast", TABLES / table, "--json", *options)
     assert code == ExitCode.OK, err
     return json.loads(out)
 
@@ -74,7 +74,7 @@ def test_unknown_fruit_set_is_not_reported_as_zero(capsys: Capture, tmp_path: Pa
     assert found["recommendation"]["cause"] == "no_forecast"
     page = tmp_path / "report.html"
     table = TABLES / "nothing_to_judge.csv"
-    _, out, _ = run(capsys, "growth", "--calipers", table, *PLAN, "--report", page)
+    _, out, _ = run(capsys, "forecast", table, *PLAN, "--report", page)
     for text in (out, page.read_text().partition("<body")[2]):
         assert "NO RECOMMENDATION" in text and not re.search(r"[ >]0 ?(%|fruit/tree)", text)
 
@@ -111,9 +111,7 @@ def test_missing_plan_is_reported(capsys: Capture, options: tuple[str, ...], cau
 def test_the_third_visit_is_not_called_the_second(capsys: Capture, tmp_path: Path) -> None:
     page = tmp_path / "report.html"
     sprays = ("--sprayed", "2026-05-20", "--sprayed", "2026-05-28")
-    _, out, _ = run(
-        capsys, "growth", "--calipers", TABLES / "blanks.csv", *sprays, "--report", page
-    )
+    _, out, _ = run(capsys, "forecast", TABLES / "blanks.csv", *sprays, "--report", page)
     assert "second visit" not in out + page.read_text()
 
 
@@ -274,5 +272,5 @@ def test_the_kings_column_is_never_ignored(
     (path := tmp_path / "t.csv").write_text(
         f"cluster,date,{heading},L1\n1,2026-05-10,9.1,8.2\n1,2026-05-14,12.3,8.3\n"
     )
-    status, out, _ = run(capsys, "growth", "--calipers", path, "--json")
+    status, out, _ = run(capsys, "forecast", path, "--json")
     assert status == code and (code or json.loads(out)["initial"] == 2)

@@ -17,8 +17,8 @@ LABEL_WIDTH = 8
 """The width of a bar's label, including the space after it."""
 
 
-def format_growth(summary: ForecastSummary, details: bool = False) -> Iterator[str]:
-    """Format a growth report; `details` adds the counts, the warnings in full and the clusters."""
+def format_forecast(summary: ForecastSummary, details: bool = False) -> Iterator[str]:
+    """Format a forecast; `details` adds the counts, the warnings in full and the clusters."""
     yield f"{summary.advice.title}: {summary.advice.reason_with_options}"
     yield ""
     crop_load, *other_figures = summary.figure_lines

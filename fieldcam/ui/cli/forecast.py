@@ -1,4 +1,4 @@
-"""`fieldcam growth`: growth rates and predicted fruit set."""
+"""`fieldcam forecast`: growth rates and predicted fruit set."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _parse_dates(text: str) -> tuple[date, ...]:
 
 
 @Parameter(
-    name="*", group=Group("Options for --calipers (a stored block uses its Setup)", sort_key=101)
+    name="*", group=Group("Options for a table (a stored block uses its Setup)", sort_key=101)
 )
 @dataclass(frozen=True, kw_only=True)
 class TableOptions:
@@ -96,14 +96,16 @@ class _Visits(TypedDict):
     baseline: date | None
 
 
-def growth(
+def print_forecast(
+    table: Path | None = None,
+    /,
     *,
     block: Name | None = None,
     calipers: Path | None = None,
     start: Annotated[Day | None, Parameter(name="--from")] = None,
     end: Annotated[Day | None, Parameter(name="--to")] = None,
     baseline: Day | None = None,
-    table: TableOptions = TableOptions(),
+    table_options: TableOptions = TableOptions(),
     photos: PhotoOptions = PhotoOptions(),
     answers: Answers = Answers(),
     report: Path | None = None,
@@ -114,8 +116,9 @@ def growth(
     """Predict fruit set and recommend whether to thin again.
 
     Args:
+        table: A caliper table or workbook. Without one, a stored block is used.
         block: A stored block (default: the newest with two visits), or a table's group.
-        calipers: Use this caliper table or workbook instead.
+        calipers: The same as TABLE.
         start: The earlier of the two visits.
         end: The later visit (default: the newest).
         baseline: The visit whose clusters are counted (default: the first that was not cut short).
@@ -123,28 +126,31 @@ def growth(
         details: Also show the counts, the clusters and the warnings in full.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.ui.cli.growth_text import format_growth
+    from fieldcam.ui.cli.forecast_text import format_forecast
 
+    if table is not None and calipers is not None:
+        raise InputError(f"Two tables were given: {table} and {calipers}.", "Name only one.")
+    table = table or calipers
     if report is not None:
         check_target(report, ".html", HTML_REASON)
     visits = _Visits(start=start, end=end, baseline=baseline)
-    if calipers is None:
-        _reject_table_options(table, answers)
+    if table is None:
+        _reject_table_options(table_options, answers)
         forecast = _forecast_stored(data, block, photos, visits, answers, report is not None)
     else:
         _reject_photo_options(photos)
-        forecast = _forecast_table(calipers, block, table, visits, answers)
+        forecast = _forecast_table(table, block, table_options, visits, answers)
     if report is not None:
         write_target(report, forecast.to_html().encode())
         narrate(f"Wrote {report}.")
-    lines = format_growth(forecast.details, details)
+    lines = format_forecast(forecast.details, details)
     emit_either(as_json, forecast.to_dict(), lines)
 
 
 def _forecast_table(
     path: Path, block: str | None, table: TableOptions, visits: _Visits, answers: Answers
 ) -> fieldcam.Forecast:
-    """Compute the fruit set forecast from the caliper table given with `--calipers`."""
+    """Compute the fruit set forecast from a caliper table."""
     from fieldcam.types.trunks import parse_girth_mm
 
     girth_mm = None if table.trunk is None else parse_girth_mm(table.trunk)
@@ -194,7 +200,7 @@ def _forecast_stored(
 
 
 def _reject_table_options(table: TableOptions, answers: Answers) -> None:
-    """Raise InputError if an option that requires `--calipers` was given without it.
+    """Raise InputError if an option that requires a table was given without one.
 
     A stored block takes these values from its Setup screen instead.
     """
@@ -202,13 +208,13 @@ def _reject_table_options(table: TableOptions, answers: Answers) -> None:
     for name, value in given.items():
         if value:
             raise InputError(
-                f"--{name.replace('_', '-')} requires --calipers.",
+                f"--{name.replace('_', '-')} requires a caliper table.",
                 "For a stored block, enter it in the app's Setup.",
             )
 
 
 def _reject_photo_options(photos: PhotoOptions) -> None:
-    """Raise InputError if `--associate` or `--same-day` was given with `--calipers`.
+    """Raise InputError if `--associate` or `--same-day` was given with a table.
 
     These options match fruitlets between photos, whereas a table has named fruit with one size per
     day.
@@ -217,8 +223,8 @@ def _reject_photo_options(photos: PhotoOptions) -> None:
     for option, value in given.items():
         if value is not None:
             raise InputError(
-                f"{option} applies to stored photos and cannot be used with --calipers.",
-                f"Leave out {option}, or leave out --calipers to forecast from photos.",
+                f"{option} applies to stored photos and cannot be used with a table.",
+                f"Leave out {option}, or leave out the table to forecast from photos.",
             )
 
 

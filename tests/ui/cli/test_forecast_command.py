@@ -1,4 +1,4 @@
-"""`fieldcam growth` on a caliper table: JSON output, text output and errors."""
+"""`fieldcam forecast` on a caliper table: JSON output, text output and errors."""
 
 import json
 import os
@@ -41,14 +41,29 @@ def calipers(tmp_path: Path) -> Path:
 
 
 @pytest.mark.integration
+def test_former_name_and_option_give_the_same_forecast(capsys: Capture, calipers: Path) -> None:
+    options = "--bloom-clusters", "70", "--target", "110", "--json"
+    expected = run(capsys, "forecast", calipers, *options)
+    assert expected[0] == ExitCode.OK and json.loads(expected[1])["crop"] is not None
+    assert run(capsys, "forecast", "--calipers", calipers, *options) == expected
+    assert run(capsys, "growth", "--calipers", calipers, *options) == expected
+
+
+def test_two_tables_are_refused(capsys: Capture, calipers: Path) -> None:
+    code, out, err = run(capsys, "forecast", calipers, "--calipers", "fuji.csv")
+    assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
+    assert calipers.name in err and "fuji.csv" in err
+
+
+@pytest.mark.integration
 def test_table_is_labeled_with_the_block_name(capsys: Capture, calipers: Path) -> None:
-    _, out, _ = run(capsys, "growth", "--calipers", calipers, "--block", "North", "--json")
+    _, out, _ = run(capsys, "forecast", calipers, "--block", "North", "--json")
     assert json.loads(out)["block"] == "North"
 
 
 @pytest.mark.integration
 def test_json_has_keys_that_scripts_rely_on(capsys: Capture, calipers: Path) -> None:
-    code, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json")
+    code, out, _ = run(capsys, "forecast", str(calipers), "--json")
     found = json.loads(out)
     assert code == ExitCode.OK
     assert tuple(key for key in found if key in BINDING) == BINDING
@@ -72,7 +87,7 @@ def test_json_has_keys_that_scripts_rely_on(capsys: Capture, calipers: Path) -> 
 def test_json_has_days_since_spray(capsys: Capture, calipers: Path) -> None:
     days = ["2026-05-12", "2026-05-09", "2026-05-19"]
     sprayed = [f"--sprayed={day}" for day in days]
-    _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json", *sprayed)
+    _, out, _ = run(capsys, "forecast", str(calipers), "--json", *sprayed)
     found = json.loads(out)
     assert found["days_since_spray"] == 6
     assert [spray["date"] for spray in found["sprays"]] == [
@@ -80,27 +95,27 @@ def test_json_has_days_since_spray(capsys: Capture, calipers: Path) -> None:
         "2026-05-09",
         "2026-05-19",
     ]
-    _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json")
+    _, out, _ = run(capsys, "forecast", str(calipers), "--json")
     assert json.loads(out)["days_since_spray"] is None
 
 
 @pytest.mark.integration
 def test_visits_may_be_named(capsys: Capture, calipers: Path) -> None:
     days = ("--from", "2026-05-10", "--to", "2026-05-18")
-    _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json", *days)
+    _, out, _ = run(capsys, "forecast", str(calipers), "--json", *days)
     assert json.loads(out)["days"] == 8
 
 
 @pytest.mark.integration
 def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
     plan = ("--bloom-clusters", "200", "--target", "60", "--sprayed", "2026-05-12")
-    code, out, _ = run(capsys, "growth", "--calipers", str(calipers), *plan)
+    code, out, _ = run(capsys, "forecast", str(calipers), *plan)
     lines = out.splitlines()
     assert code == ExitCode.OK
     assert lines[0].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[0]
     assert "Block gala, 2026-05-14 to 2026-05-18, 6 days after the last spray." in lines
     assert "Clusters:" not in out
-    lines = run(capsys, "growth", "--calipers", str(calipers), *plan, "--details")[1].splitlines()
+    lines = run(capsys, "forecast", str(calipers), *plan, "--details")[1].splitlines()
     assert len(lines[lines.index("Clusters:") :]) == 32
 
 
@@ -123,12 +138,12 @@ def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
 def test_invalid_input_gives_one_line_error(
     capsys: Capture, calipers: Path, arguments: tuple[str, ...]
 ) -> None:
-    code, out, err = run(capsys, "growth", "--calipers", str(calipers), *arguments)
+    code, out, err = run(capsys, "forecast", str(calipers), *arguments)
     assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
 
 
 def test_photo_option_with_calipers_has_a_remedy(capsys: Capture, calipers: Path) -> None:
-    _, _, err = run(capsys, "growth", "--calipers", str(calipers), "--same-day", "larger")
+    _, _, err = run(capsys, "forecast", str(calipers), "--same-day", "larger")
     assert "Leave out --same-day" in err
 
 
@@ -136,7 +151,7 @@ def test_photo_option_with_calipers_has_a_remedy(capsys: Capture, calipers: Path
 def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) -> None:
     def run_with_target(target: str) -> tuple[int, str, str]:
         plan = ("--bloom-clusters", "200", "--target", target)
-        return run(capsys, "growth", "--calipers", str(calipers), *plan)
+        return run(capsys, "forecast", str(calipers), *plan)
 
     assert run_with_target("60,5") == run_with_target("60.5")
     code, out, err = run_with_target("1,200")
@@ -147,7 +162,7 @@ def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) 
 def test_one_visit_is_not_enough(capsys: Capture, tmp_path: Path) -> None:
     path = tmp_path / "gala.csv"
     path.write_text("date,cluster,fruit,diameter_mm\n2026-05-10,1,1,8.0\n")
-    code, _, err = run(capsys, "growth", "--calipers", str(path))
+    code, _, err = run(capsys, "forecast", str(path))
     assert code == ExitCode.BAD_INPUT
     assert "Block gala has only one visit (2026-05-10), but a growth forecast needs two." in err
 
@@ -159,7 +174,7 @@ def test_table_with_non_utf_8_name_gets_report(capsys: Capture, tmp_path: Path) 
         "cluster,fruit,2026-05-10,2026-05-14\n17,1,8.5,11.0\n17,2,7.0,\n18,1,9.1,12.0\n"
     )
     page = tmp_path / "page.html"
-    code, out, _ = run(capsys, "growth", "--calipers", table, "--report", page)
+    code, out, _ = run(capsys, "forecast", table, "--report", page)
     assert code == ExitCode.OK
     assert "caf" in page.read_text() and "caf" in out
 
@@ -169,16 +184,16 @@ def test_implausible_dates_give_warning(capsys: Capture, calipers: Path) -> None
     text = calipers.read_text()
     first = text.splitlines()[0].split("diam.")[1].rstrip(",")
     calipers.write_text(text.replace(first, first.replace("2026", "2025")))
-    code, out, _ = run(capsys, "growth", "--calipers", calipers, "--json")
+    code, out, _ = run(capsys, "forecast", calipers, "--json")
     assert code == ExitCode.OK
     assert json.loads(out)["warnings"][0]["code"] == "long_interval"
     calipers.write_text(text.replace("2026", "2926"))
-    code, out, _ = run(capsys, "growth", "--calipers", calipers)
+    code, out, _ = run(capsys, "forecast", calipers)
     assert code == ExitCode.OK
     assert "in the future" in out.partition("Warnings:")[2]
 
 
 @pytest.mark.integration
 def test_interpretation_of_empty_cells_is_reported(capsys: Capture, calipers: Path) -> None:
-    _, out, _ = run(capsys, "growth", "--calipers", calipers)
+    _, out, _ = run(capsys, "forecast", calipers)
     assert "fruitlets): the fruit fell" in out.partition("Assumptions")[2]
