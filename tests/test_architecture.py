@@ -18,6 +18,8 @@ ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
 UI_PACKAGES = (
     "ui.tui",
+    "ui.terminal",
+    "ui.views",
     "workflows.walk",
     "season.commands",
     "camera",
@@ -93,7 +95,7 @@ def test_caliper_forecast_does_not_load_the_database() -> None:
         (r"\b(database|db)(\[|\.(execute|query|conn|table))", {"storage/store"}),
         (r"sys\.executable", {"_util"}),
         (r"look_up\(\s*[\w.]+,\s*lambda", set()),
-        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"ui/tui", "ui/demo", "ui/cli"}),
+        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"ui"}),
     ],
 )
 def test_package_specific_code_stays_in_its_package(pattern: str, only_in: set[str]) -> None:

@@ -34,7 +34,7 @@ from benchmarks.demo_walk import CpuMeter, list_times_s, read_log, read_terminal
 from benchmarks.figures import Figure, Outcome, Run, compare_runs
 from export.simulator.passes import AIM_S, LOOP_S, PAN_S, PASS_S, draw_oval_deg, follow_path_deg
 from fieldcam.ui.demo.block import VISITS
-from fieldcam.ui.tui.appearance import ImageStyle
+from fieldcam.ui.terminal.appearance import ImageStyle
 
 
 class Driver(StrEnum):

@@ -25,7 +25,7 @@ from fieldcam.ui.demo.block import CALIBRATION, DAYS
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.runner import run_app
 from fieldcam.ui.tui.screens.base import FullScreen
-from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.views.notices import Notice
 from fieldcam.worker.previews import PreviewProcess
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.live_walk import LiveWalk, WalkConfig

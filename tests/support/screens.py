@@ -23,14 +23,14 @@ from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
 from fieldcam.season.commands.state import WalkState
+from fieldcam.ui.terminal.appearance import Appearance
+from fieldcam.ui.terminal.base_app import DEFAULT_APPEARANCE
+from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.appearance import Appearance
-from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE
-from fieldcam.ui.tui.keys import list_key_commands
 from fieldcam.ui.tui.screens import check_screen
-from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.widgets import basic
 from fieldcam.ui.tui.widgets.pictures import Drawn, Picture
+from fieldcam.ui.views.band import Tune
 from fieldcam.workflows.walk.messages import Changed, Listener, Message
 from fieldcam.workflows.walk.setup import WalkSetup
 from support.factories.states import StubWalk

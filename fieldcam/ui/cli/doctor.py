@@ -90,7 +90,7 @@ def check_clock() -> Check:
 
 def check_sound() -> Check:
     """Play the tune of a finished cluster, unless `FIELDCAM_SOUND` turns tones off."""
-    from fieldcam.ui.tui import sound
+    from fieldcam.ui.terminal import sound
 
     if (choice := os.environ.get(sound.VARIABLE)) in ("none", "bell"):
         return Check("sound", Health.GOOD, f"{sound.VARIABLE} is {choice}")
@@ -105,7 +105,7 @@ def check_sound() -> Check:
 
 def check_sleep() -> Check:
     """Check that a walk can keep the computer and its screen awake."""
-    from fieldcam.ui.tui.awake import MAY_SLEEP, inhibit_idle
+    from fieldcam.ui.terminal.awake import MAY_SLEEP, inhibit_idle
 
     with inhibit_idle() as is_held:
         if is_held:

@@ -25,18 +25,18 @@ from fieldcam.types import DataKind
 from fieldcam.types.state import AnalysisState
 from fieldcam.ui.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
 from fieldcam.ui.demo.office import DemoOffice, open_office
+from fieldcam.ui.terminal.appearance import Switch
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.appearance import Switch
 from fieldcam.ui.tui.dialogs.basic import NoticeDialog
 from fieldcam.ui.tui.dialogs.sync import PairingDialog, SyncDialog
 from fieldcam.ui.tui.runner import run_app
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.check_screen import CHECK_GROUP
+from fieldcam.ui.tui.screens.sync_control import SyncEnded
+from fieldcam.ui.tui.screens.tasks import Task
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.start_options import Task
-from fieldcam.ui.tui.sync_control import SyncEnded
-from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.widgets.pictures import PICTURE_GROUP
+from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.web.addresses import ListenAddress
 from fieldcam.vision.model_registry import find_models
 from fieldcam.workflows.syncing import SyncResult

@@ -1,5 +1,5 @@
-"""The app in the terminal: its screens, dialogs, widgets, wording and sounds.
+"""The app in the terminal: its screens, dialogs and widgets.
 
-Read `screens/walk_screen.py` first. It and the viewfinder show the same view models, which are in
-`walk_view.py` and `list_check.py`.
+Read `screens/walk_screen.py` first. The modules of this folder assemble the app from its
+subpackages, which never import them.
 """

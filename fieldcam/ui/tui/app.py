@@ -22,8 +22,15 @@ from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.queries.forecast import write_block_report
 from fieldcam.types import EntryId
-from fieldcam.ui.tui.appearance import Appearance, Switch
-from fieldcam.ui.tui.base_app import DEFAULT_APPEARANCE, BaseApp
+from fieldcam.ui.terminal.appearance import Appearance, Switch
+from fieldcam.ui.terminal.base_app import DEFAULT_APPEARANCE, BaseApp
+from fieldcam.ui.terminal.keys import (
+    SHUTTER_KEYS_VARIABLE,
+    bind_to_menu,
+    join_shutter_keys,
+    list_key_commands,
+)
+from fieldcam.ui.terminal.sound import Silence, Sound
 from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
 from fieldcam.ui.tui.dialogs.walk import (
@@ -33,15 +40,8 @@ from fieldcam.ui.tui.dialogs.walk import (
     DatePrompts,
     WalkQuestion,
 )
-from fieldcam.ui.tui.keys import (
-    SHUTTER_KEYS_VARIABLE,
-    bind_to_menu,
-    join_shutter_keys,
-    list_key_commands,
-)
 from fieldcam.ui.tui.navigation_guard import NavigationGuard
 from fieldcam.ui.tui.palette import MenuProvider, iter_palette_commands
-from fieldcam.ui.tui.reports import publish_report
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
@@ -49,17 +49,19 @@ from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.ui.tui.screens.device_screen import DeviceScreen
 from fieldcam.ui.tui.screens.growth_screen import GrowthScreen
 from fieldcam.ui.tui.screens.help_screen import HelpScreen
+from fieldcam.ui.tui.screens.reports import publish_report
 from fieldcam.ui.tui.screens.route_screen import RouteScreen
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.start_screen import StartScreen
+from fieldcam.ui.tui.screens.sync_control import SyncControl
+from fieldcam.ui.tui.screens.tasks import Chosen, Task
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.sound import Silence, Sound, Tune
-from fieldcam.ui.tui.start_options import Chosen, StartOptions, StartWalk, Task
-from fieldcam.ui.tui.sync_control import SyncControl
-from fieldcam.ui.tui.text.notices import Notice, to_notice
+from fieldcam.ui.tui.start_options import StartOptions, StartWalk
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.widgets.basic import PlainScrollBar
+from fieldcam.ui.views.band import Tune
+from fieldcam.ui.views.notices import Notice, to_notice
 from fieldcam.vision.model_registry import Models
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.interface import Walk

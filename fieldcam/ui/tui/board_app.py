@@ -20,12 +20,12 @@ from fieldcam.report.canvas import INK, Canvas, Size
 from fieldcam.report.photos import Crop
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
-from fieldcam.ui.tui.appearance import FILLS, Appearance, Tone
-from fieldcam.ui.tui.base_app import BaseApp, run_to_answer
-from fieldcam.ui.tui.text.walk import Band
+from fieldcam.ui.terminal.appearance import Appearance
+from fieldcam.ui.terminal.base_app import BaseApp, run_to_answer
 from fieldcam.ui.tui.widgets.basic import BandPanel, BigButton, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
-from fieldcam.ui.tui.widgets.sketch import Marks
+from fieldcam.ui.views.band import FILLS, Band, Tone
+from fieldcam.ui.views.sketch import Marks
 
 if TYPE_CHECKING:
     from fieldcam.vision.calibration.coverage import Cell

@@ -3,8 +3,8 @@
 from textual.app import App
 from textual.binding import ActiveBinding
 
+from fieldcam.ui.terminal.keys import format_key
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
-from fieldcam.ui.tui.keys import format_key
 from fieldcam.ui.tui.screens.base import FullScreen
 
 

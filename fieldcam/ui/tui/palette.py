@@ -8,7 +8,7 @@ from textual.command import Hit, Hits
 from textual.screen import Screen
 from textual.system_commands import SystemCommandsProvider
 
-from fieldcam.ui.tui.keys import KeyCommand, list_key_commands
+from fieldcam.ui.terminal.keys import KeyCommand, list_key_commands
 
 APP_COMMANDS = (
     ("Route", "Go to any cluster, or see the visits", "route"),

@@ -11,12 +11,12 @@ from pathlib import Path
 from fieldcam._util import system
 from fieldcam._util.systemd import ServiceState, get_service_manager
 from fieldcam.types.state import CameraState
-from fieldcam.ui.tui import appearance, sound
+from fieldcam.ui.terminal import appearance, sound
+from fieldcam.ui.terminal.appearance import Appearance, choose_appearance
+from fieldcam.ui.terminal.awake import stay_awake
+from fieldcam.ui.terminal.base_app import exit_on_signals
+from fieldcam.ui.terminal.sound import VARIABLE, choose_sound
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.appearance import Appearance, choose_appearance
-from fieldcam.ui.tui.awake import stay_awake
-from fieldcam.ui.tui.base_app import exit_on_signals
-from fieldcam.ui.tui.sound import VARIABLE, choose_sound
 from fieldcam.ui.tui.start_options import StartOptions, StartWalk
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.web.addresses import ListenAddress

@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import date
-from enum import Enum, auto
 from pathlib import Path
-
-from textual.message import Message
 
 from fieldcam._util import system
 from fieldcam.camera.discovery import check_camera_present
@@ -16,29 +12,6 @@ from fieldcam.workflows.walk.messages import Listener
 
 StartWalk = Callable[[Listener], Walk]
 """Starts a walk that sends its messages to the listener."""
-
-
-class Task(Enum):
-    """What the Start screen is left for. The first five are for a block, without the camera."""
-
-    MEASURE = auto()
-    ADVICE = auto()
-    SET_UP = auto()
-    ROUTE = auto()
-    CHECK = auto()
-    CAMERA = auto()
-    DEMO = auto()
-
-
-@dataclass
-class Chosen(Message):
-    """The user chose a task that is done on other screens."""
-
-    task: Task
-    block: str | None = None
-    """The name of a stored block, or None to ask for a new one."""
-    day: date | None = None
-    """The visit to open, if it is not today's."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,7 +41,7 @@ from fieldcam.storage.journal.events import Missing
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import Answer, Presence, ScanState
 from fieldcam.types.fruitlet_lists import ScanOutcome
-from fieldcam.ui.tui.text.walk import build_band
+from fieldcam.ui.views.walk_text import build_band
 
 SIZES_MM = 9.0, 8.0, 7.5, 8.5
 CLUSTER = tuple(Fruit(tuple(RING[k]), size_mm, 0.7) for k, size_mm in enumerate(SIZES_MM))

@@ -20,15 +20,15 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Presence
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
-from fieldcam.ui.tui.base_app import REPEAT_S
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.base_app import REPEAT_S
 from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.check import format_confirmation, is_plain_confirmation
 from fieldcam.ui.tui.viewfinder.presenter import CheckPresenter
 from fieldcam.ui.tui.widgets.basic import BigButton
 from fieldcam.ui.tui.widgets.pictures import Picture
+from fieldcam.ui.views.band import Tune
+from fieldcam.ui.views.check_text import format_confirmation, is_plain_confirmation
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.messages import Done, Measured
 
@@ -247,7 +247,7 @@ def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: R
 def test_click_hits_its_ring_after_the_font_has_changed(incomplete: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))
-        with patch("fieldcam.ui.tui.posix_terminal.read_cell_px", return_value=(13, 26)):
+        with patch("fieldcam.ui.terminal.posix_terminal.read_cell_px", return_value=(13, 26)):
             driven.app.post_message(Resize(driven.app.size, driven.app.size))
             await driven.press("right", "left")
         assert driven.app.screen.query_one("#check-picture", Picture).cell_px == (13, 26)

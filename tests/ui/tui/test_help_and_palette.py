@@ -11,8 +11,8 @@ from textual.binding import Binding
 from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.types import Status
+from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.keys import list_key_commands
 from fieldcam.ui.tui.palette import MenuProvider
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS

@@ -18,8 +18,8 @@ from fieldcam.types import DataKind, Status
 from fieldcam.types.aiming import Coverage, Guide
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.widgets.basic import KeyFooter, PlainText
 from fieldcam.ui.tui.widgets.pictures import Picture

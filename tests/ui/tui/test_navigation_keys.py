@@ -12,9 +12,9 @@ from fieldcam.season.commands.navigation import go_to, step
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.store.store import Store
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.keys import RESERVED_KEYS, SHUTTER_KEYS_VARIABLE
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
-from fieldcam.ui.tui.keys import RESERVED_KEYS, SHUTTER_KEYS_VARIABLE
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.workflows.walk.messages import Saved

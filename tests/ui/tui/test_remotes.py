@@ -11,11 +11,11 @@ from textual.events import Key
 
 from fieldcam.season.commands.navigation import go_to_next_tree
 from fieldcam.types import Status
+from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
-from fieldcam.ui.tui.keys import list_key_commands
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.views.band import Tune
 from fieldcam.workflows.walk.messages import ApprovalRequested
 
 pytestmark = pytest.mark.integration

@@ -20,9 +20,10 @@ from fieldcam.types import (
     StereoPair,
 )
 from fieldcam.types.images import BAYER_CELLS, to_bayer
-from fieldcam.ui.tui.appearance import DARK, FILLS, LIGHT, Tone
+from fieldcam.ui.terminal.appearance import DARK, LIGHT
 from fieldcam.ui.tui.runner import iter_variable_warnings
-from fieldcam.ui.tui.widgets.sketch import Marks, PhotoSketch, sketch_photo, to_preview_rgb
+from fieldcam.ui.views.band import FILLS, Tone
+from fieldcam.ui.views.sketch import Marks, PhotoSketch, sketch_photo, to_preview_rgb
 from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
 MIN_CONTRAST = 7.0

@@ -20,12 +20,12 @@ from fieldcam.storage.journal.events import Calipered, CalipersFinished, Missing
 from fieldcam.types import Answer, ImageU8, Region, SavedCapture
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import NextStep
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
-from fieldcam.ui.tui.terminal import LINK
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.capabilities import LINK
 from fieldcam.ui.tui.widgets.basic import KeyFooter
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
-from fieldcam.ui.tui.widgets.sketch import LiveSketch, PhotoSketch
+from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch
 
 pytestmark = pytest.mark.integration
 PIXELS = Appearance(ImageStyle.KITTY)

@@ -17,7 +17,7 @@ from fieldcam.storage.sync.push import PushProgress
 from fieldcam.storage.sync.state import read_trusted_offices
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.sync import PairingDialog
-from fieldcam.ui.tui.sync_control import SyncEnded
+from fieldcam.ui.tui.screens.sync_control import SyncEnded
 from fieldcam.workflows.syncing import DRIVE_FOLDER, SyncResult, ingest_at_office
 
 pytestmark = pytest.mark.integration

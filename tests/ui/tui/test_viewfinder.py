@@ -29,10 +29,10 @@ from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.viewfinder.link_dialog import LinkDialog, QrSketch
 from fieldcam.ui.tui.viewfinder.presenter import PagePresenter, WalkPresenter, name_buttons
+from fieldcam.ui.views.band import Tune
 from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.ui.web.pairing import BrowserPairing
 from fieldcam.ui.web.protocol import PageContent, Tap
@@ -169,7 +169,7 @@ def test_tap_on_a_label_selects_its_fruitlet(tmp_path: Path) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
         update = phone.presenter.build_update()
         assert len(update.content.photos) == 1
-        with patch("fieldcam.ui.tui.widgets.sketch.draw_labels") as draw_labels:
+        with patch("fieldcam.ui.views.sketch.draw_labels") as draw_labels:
             side_px = len(update.pictures[update.content.photos[0].name]())
         ring = draw_labels.call_args.args[1][2].label
         await phone.send(Tap(update.content.photos[0].token, (ring.x / side_px, ring.y / side_px)))

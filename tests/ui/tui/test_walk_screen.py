@@ -37,14 +37,14 @@ from fieldcam.types import (
 from fieldcam.types.aiming import Guide, LiveRing
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.types.state import CameraState
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
-from fieldcam.ui.tui.keys import join_shutter_keys
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.keys import join_shutter_keys
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.check import format_tally
-from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText
 from fieldcam.ui.tui.widgets.scan import FruitletTable
+from fieldcam.ui.views.band import Tune
+from fieldcam.ui.views.check_text import format_tally
+from fieldcam.ui.views.walk import WalkView
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
     ApprovalRequested,

@@ -8,7 +8,7 @@ from support.walks.live import open_walk_harness
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.storage.store.recovery import NEWEST, run_startup_check
-from fieldcam.ui.tui.text.notices import to_notice
+from fieldcam.ui.views.notices import to_notice
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.background import verify_old_files
 

@@ -20,8 +20,8 @@ from fieldcam.storage.journal.events import BlockCreated, RoutePlanned, TagAssig
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.walk import BlockQuestion
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.sound import Tune
 from fieldcam.ui.tui.viewfinder.presenter import WalkPresenter
+from fieldcam.ui.views.band import Tune
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import Listener

@@ -29,7 +29,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import BlockCreated, Moved
 from fieldcam.types import Action, ScanState
 from fieldcam.types.fruitlet_lists import MAX_TURN_DEG, NextStep
-from fieldcam.ui.tui.walk_view import WalkView
+from fieldcam.ui.views.walk import WalkView
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk import messages
 

@@ -7,7 +7,7 @@ import pytest
 
 import fieldcam.workflows.walk
 from fieldcam.season.commands.errors import Alternative
-from fieldcam.ui.tui.text.notices import to_notice
+from fieldcam.ui.views.notices import to_notice
 from fieldcam.workflows.walk.messages import Refused
 
 SENTENCES = {

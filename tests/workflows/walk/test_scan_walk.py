@@ -46,8 +46,8 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.fruitlet_lists import MAX_VIEWS, MOVES, PASS_VIEWS, FruitletList, NextStep
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.walk import build_band
+from fieldcam.ui.views.band import Tune
+from fieldcam.ui.views.walk_text import build_band
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
     ApprovalRequested,

@@ -25,7 +25,7 @@ from fieldcam.storage.store.store import Store
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
 from fieldcam.types.state import CameraState
-from fieldcam.ui.tui.text.walk import build_band
+from fieldcam.ui.views.walk_text import build_band
 from fieldcam.workflows.walk import messages, shutter
 from fieldcam.workflows.walk.previews import PreviewFeed
 

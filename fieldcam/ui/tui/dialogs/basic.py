@@ -14,7 +14,7 @@ from textual.widgets import Input, Label, OptionList
 from textual.widgets.option_list import Option
 
 from fieldcam.errors import InputError
-from fieldcam.ui.tui.keys import RESERVED_KEYS
+from fieldcam.ui.terminal.keys import RESERVED_KEYS
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, titled
 
 InputKind = Literal["text", "integer", "number"]

@@ -7,7 +7,7 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
 from fieldcam.errors import RECOVERY_EXPLANATION, StorageError
-from fieldcam.ui.tui.base_app import BaseApp, run_to_answer
+from fieldcam.ui.terminal.base_app import BaseApp, run_to_answer
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, titled
 
 

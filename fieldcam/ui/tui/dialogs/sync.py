@@ -8,8 +8,8 @@ from textual.binding import Binding, BindingType
 
 from fieldcam._util.text import format_count
 from fieldcam.ui.tui.dialogs.basic import InfoDialog, YesNoDialog
-from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.widgets.basic import PlainText, RouteProgress
+from fieldcam.ui.views.notices import Notice
 
 
 class SyncDialog(InfoDialog):

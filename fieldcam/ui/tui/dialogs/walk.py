@@ -18,9 +18,9 @@ from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.types import EntryId
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog, YesNoDialog
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.notices import Notice
-from fieldcam.ui.tui.text.walk import build_foreign_tag_band
+from fieldcam.ui.views.band import Tune
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.walk_text import build_foreign_tag_band
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import ApprovalRequested
 from fieldcam.workflows.walk.setup import WalkSetup, format_day

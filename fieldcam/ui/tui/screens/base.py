@@ -19,12 +19,12 @@ from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import WalkRoute, cluster_name
-from fieldcam.ui.tui.appearance import Appearance
-from fieldcam.ui.tui.base_app import BaseApp
+from fieldcam.ui.terminal.appearance import Appearance
+from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.tui.dialogs.basic import PresetDialog
-from fieldcam.ui.tui.dialogs.presets import SKIP_REASONS
-from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.widgets.basic import WIDE_COLUMNS, KeyFooter, PlainText, TopBar
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.presets import SKIP_REASONS
 from fieldcam.workflows.walk.interface import Walk
 
 _Found = TypeVar("_Found")

@@ -16,17 +16,17 @@ from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.queries.history import load_sheet_and_photo
 from fieldcam.types import HIGHEST_TAG_ID, Answer
-from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.terminal.keys import FRUITLET_BINDINGS
+from fieldcam.ui.terminal.readings import TERMINATORS, parse_reading
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog
-from fieldcam.ui.tui.keys import FRUITLET_BINDINGS
-from fieldcam.ui.tui.readings import TERMINATORS, parse_reading
 from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.text.calipers import HEADINGS, build_caliper_band, format_sheet_row
-from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.widgets.basic import BandPanel, BigButton, PlainText, Table, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
-from fieldcam.ui.tui.widgets.sketch import sketch_photo
+from fieldcam.ui.views.band import Tone
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.sketch import sketch_photo
 from fieldcam.workflows.walk.interface import Walk
 
 NUMBER_CHARACTERS = frozenset("0123456789.,+-")

@@ -17,17 +17,17 @@ from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.checks import ListPhotos, load_next_check
 from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.types.fruitlet_lists import ScanOutcome
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.base_app import REPEAT_S
-from fieldcam.ui.tui.keys import MENU_BINDING, find_action_key
-from fieldcam.ui.tui.list_check import Action, CheckView, Control, ListCheck
+from fieldcam.ui.terminal.base_app import REPEAT_S
+from fieldcam.ui.terminal.keys import MENU_BINDING, find_action_key
 from fieldcam.ui.tui.screens.base import Page, format_place
-from fieldcam.ui.tui.text.check import TAP_HINT
-from fieldcam.ui.tui.text.notices import Notice
-from fieldcam.ui.tui.text.walk import Band, build_check_band
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.check.list_check import Action, CheckView, Control, ListCheck
+from fieldcam.ui.views.check_text import TAP_HINT
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.walk_text import build_check_band
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
 

@@ -18,19 +18,19 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.history import ClusterHistory, load_history
 from fieldcam.types import EntryId, SizeSource
-from fieldcam.ui.tui.appearance import Tone
+from fieldcam.ui.terminal.keys import FRUITLET_BINDINGS
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog, TextDialog
 from fieldcam.ui.tui.dialogs.walk import ask_for_count
-from fieldcam.ui.tui.keys import FRUITLET_BINDINGS
 from fieldcam.ui.tui.screens.base import Page, format_place
 from fieldcam.ui.tui.text import history as text
-from fieldcam.ui.tui.text.notices import Notice
 from fieldcam.ui.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
-from fieldcam.ui.tui.widgets.sketch import mark_expected, sketch_photo
 from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.views.band import Tone
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.sketch import mark_expected, sketch_photo
 from fieldcam.workflows.walk.interface import Walk
 
 NO_PHOTO = "This cluster has no photo yet."

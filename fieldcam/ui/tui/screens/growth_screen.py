@@ -17,17 +17,16 @@ from fieldcam.report.summary import ForecastSummary
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.types import EntryId, parse_fruit_number
-from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.ui.tui.text import growth as text
 from fieldcam.ui.tui.text.growth import list_answers
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
 from fieldcam.ui.tui.widgets.gauge import CropGauge
 from fieldcam.ui.tui.widgets.histogram import RateHistogram
+from fieldcam.ui.views.band import Band, Tone
 from fieldcam.workflows.walk.interface import Walk
 
 TRACKING_MESSAGE = "Tracking fruitlets across visits"

@@ -8,8 +8,8 @@ from rich.table import Table
 from rich.text import Text
 from textual.app import ComposeResult
 
+from fieldcam.ui.terminal.keys import KeyCommand
 from fieldcam.ui.tui.dialogs.basic import InfoDialog
-from fieldcam.ui.tui.keys import KeyCommand
 from fieldcam.ui.tui.widgets.basic import PlainText, resolve_style
 
 MAX_SINGLE_COLUMN = 15

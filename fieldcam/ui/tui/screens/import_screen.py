@@ -21,16 +21,15 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE
-from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.screens.base import FullScreen
-from fieldcam.ui.tui.start_options import Chosen, Task
-from fieldcam.ui.tui.text.walk import Band
+from fieldcam.ui.tui.screens.tasks import Chosen, Task
 from fieldcam.ui.tui.widgets.basic import BandPanel, Cell, PlainText, Table, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
-from fieldcam.ui.tui.widgets.sketch import sketch_photo
 from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.sketch import sketch_photo
 from fieldcam.workflows.importing.requests import (
     HoldCode,
     ImportReport,

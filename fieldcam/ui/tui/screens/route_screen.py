@@ -25,11 +25,9 @@ from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.season.queries.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.types import ScanState, Stop
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.keys import MENU_BINDING
+from fieldcam.ui.terminal.keys import MENU_BINDING
 from fieldcam.ui.tui.screens.base import Page
 from fieldcam.ui.tui.screens.cluster_screen import NO_PHOTO
-from fieldcam.ui.tui.text.walk import Band, build_end_band
 from fieldcam.ui.tui.widgets.basic import (
     BandPanel,
     Cell,
@@ -41,8 +39,10 @@ from fieldcam.ui.tui.widgets.basic import (
 )
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
-from fieldcam.ui.tui.widgets.sketch import sketch_photo
 from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.sketch import sketch_photo
+from fieldcam.ui.views.walk_text import build_end_band
 from fieldcam.workflows.walk.interface import Walk
 
 SYMBOLS = {

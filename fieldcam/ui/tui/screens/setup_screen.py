@@ -9,13 +9,12 @@ from textual.content import Content
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.dialogs.setup import Change, SetupDialogs, apply_change
 from fieldcam.ui.tui.dialogs.trees import TreeTable
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.text.setup import UNKNOWN, Line, Subject, build_lines
-from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, titled
+from fieldcam.ui.views.band import Band, Tone
 from fieldcam.workflows.walk.messages import Listener
 from fieldcam.workflows.walk.setup import SetupState, WalkSetup
 

@@ -20,10 +20,10 @@ from fieldcam.season.queries.spreadsheets import (
     write_spreadsheet_report,
 )
 from fieldcam.ui.tui.dialogs.spreadsheets import review_spreadsheet
-from fieldcam.ui.tui.reports import publish_report
 from fieldcam.ui.tui.screens.growth_screen import ForecastScreen
-from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.tui.screens.reports import publish_report
 from fieldcam.ui.tui.text.setup import Subject
+from fieldcam.ui.views.notices import Notice
 
 
 class SpreadsheetScreen(ForecastScreen):

@@ -24,21 +24,20 @@ from fieldcam.season.queries.progress import (
     load_stored_progress,
 )
 from fieldcam.season.queries.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.base_app import Dropped
+from fieldcam.ui.terminal.base_app import Dropped
+from fieldcam.ui.terminal.keys import MENU_BINDING
 from fieldcam.ui.tui.dialogs import phone
 from fieldcam.ui.tui.dialogs import spreadsheets as dialogs
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, NoticeDialog
-from fieldcam.ui.tui.keys import MENU_BINDING
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.import_screen import ImportScreen
 from fieldcam.ui.tui.screens.spreadsheet_screen import SpreadsheetScreen
-from fieldcam.ui.tui.start_options import Chosen, Task
-from fieldcam.ui.tui.sync_control import SyncControl
-from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.tui.screens.sync_control import SyncControl
+from fieldcam.ui.tui.screens.tasks import Chosen, Task
 from fieldcam.ui.tui.text.start import STEP_TEXTS, Step, choose_step, format_block_rows
-from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, titled
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.notices import Notice
 from fieldcam.workflows.syncing import Drive
 
 MAX_SPREADSHEETS = 20

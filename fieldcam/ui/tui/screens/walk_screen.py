@@ -16,21 +16,20 @@ from fieldcam.season.commands.undo import redo
 from fieldcam.season.queries.checks import ListPhotos, load_list_photos
 from fieldcam.season.queries.history import load_last_photo
 from fieldcam.types.state import CameraState
-from fieldcam.ui.tui.appearance import Switch, Tone
-from fieldcam.ui.tui.base_app import BaseApp
+from fieldcam.ui.terminal.appearance import Switch
+from fieldcam.ui.terminal.base_app import BaseApp
+from fieldcam.ui.terminal.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu
 from fieldcam.ui.tui.dialogs.basic import PresetDialog, TextDialog
-from fieldcam.ui.tui.dialogs.presets import NOTES
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
-from fieldcam.ui.tui.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu
 from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CHECK_GROUP, CheckingPage
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.notices import Notice
-from fieldcam.ui.tui.text.walk import Band
-from fieldcam.ui.tui.walk_view import WalkView
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.scan import NO_FRAME, ScanPanel
+from fieldcam.ui.views.band import Band, Tone, Tune
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.presets import NOTES
+from fieldcam.ui.views.walk import WalkView
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Previewed
 from fieldcam.workflows.walk.previews import LIVE_S

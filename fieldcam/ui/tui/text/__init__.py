@@ -1,4 +1,4 @@
-"""Text formatting for the screens, independent of widgets.
+"""The text of the screens that only the terminal has. That of a walk is in `ui.views`.
 
-Read `walk.py` first, which words the band.
+Read `start.py` first, which says what is due.
 """

@@ -7,9 +7,9 @@ from fieldcam.season.commands.caliper_sheet import CaliperRow
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import Presence
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.text.walk import Band, build_end_band
 from fieldcam.ui.tui.widgets.basic import Cell
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.walk_text import build_end_band
 
 HEADINGS = ("<#", "before", "<", "  today", "change")
 KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."

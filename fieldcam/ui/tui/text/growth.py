@@ -11,10 +11,9 @@ from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice, format_day
 from fieldcam.report.summary import CropVerdict, ForecastSummary
-from fieldcam.ui.tui.appearance import Tone
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.ui.tui.text.walk import Band
 from fieldcam.ui.tui.widgets.basic import Cell
+from fieldcam.ui.views.band import Band, Tone
 
 CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")
 MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "sure")

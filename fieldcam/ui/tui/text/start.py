@@ -16,8 +16,7 @@ from fieldcam.report.growth_text import format_condition
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.progress import BlockProgress
 from fieldcam.storage.sync.status import Unsynced
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.text.walk import Band
+from fieldcam.ui.views.band import Band, Tone
 
 _NEEDS_ANSWER = (WarningCode.NO_BLOOM_COUNT, WarningCode.NO_TARGET, WarningCode.OPEN_QUESTION)
 WELCOME = "Press W to size tagged clusters, or D to watch the demo."

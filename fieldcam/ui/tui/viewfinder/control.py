@@ -16,7 +16,6 @@ from fieldcam._util.crash_log import log_internal_error
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, NoticeDialog
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
-from fieldcam.ui.tui.keys import format_menu_hint
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.link_dialog import LinkDialog
@@ -26,6 +25,7 @@ from fieldcam.ui.tui.viewfinder.presenter import (
     WalkPresenter,
     build_idle_update,
 )
+from fieldcam.ui.views.band import format_menu_hint
 from fieldcam.ui.web.addresses import DEFAULT_PORT, LOOPBACK, ListenAddress
 from fieldcam.ui.web.pairing import BrowserPairing
 from fieldcam.ui.web.protocol import Tap

@@ -14,12 +14,12 @@ from fieldcam.report.canvas import Size
 from fieldcam.report.photos import Crop
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
-from fieldcam.ui.tui.base_app import BaseApp
+from fieldcam.ui.terminal.base_app import BaseApp
+from fieldcam.ui.terminal.capabilities import has_utf8
 from fieldcam.ui.tui.dialogs.basic import PromptDialog
-from fieldcam.ui.tui.terminal import has_utf8
 from fieldcam.ui.tui.widgets.basic import PlainText
 from fieldcam.ui.tui.widgets.pictures import create_picture
-from fieldcam.ui.tui.widgets.sketch import Marks
+from fieldcam.ui.views.sketch import Marks
 
 POLL_S = 0.2
 MAX_MODULES = 37

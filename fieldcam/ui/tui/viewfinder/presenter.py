@@ -24,20 +24,19 @@ from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.strips import draw_close_up, format_remark
 from fieldcam.types import ImageU8
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
-from fieldcam.ui.tui.appearance import FILLS, Tone
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
-from fieldcam.ui.tui.dialogs.presets import SKIP_REASONS
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, format_count_question
-from fieldcam.ui.tui.list_check import Action, CheckView
 from fieldcam.ui.tui.screens.base import FullScreen, format_place
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.text import walk as text
-from fieldcam.ui.tui.text.check import classify_rate
-from fieldcam.ui.tui.text.notices import Notice
-from fieldcam.ui.tui.text.walk import Band
-from fieldcam.ui.tui.walk_view import WalkView
-from fieldcam.ui.tui.widgets.sketch import LiveSketch, PhotoSketch, draw_sketch
+from fieldcam.ui.views import walk_text as text
+from fieldcam.ui.views.band import FILLS, Band, Tone
+from fieldcam.ui.views.check.list_check import Action, CheckView
+from fieldcam.ui.views.check_text import classify_rate
+from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.presets import SKIP_REASONS
+from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, draw_sketch
+from fieldcam.ui.views.walk import WalkView
 from fieldcam.ui.web.protocol import (
     PageButton,
     PageCircle,

@@ -22,7 +22,8 @@ from textual.widgets import Button, DataTable, ProgressBar, Static
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.formats.capture_folders import recording_day
-from fieldcam.ui.tui.text.walk import Band, format_progress
+from fieldcam.ui.views.band import Band
+from fieldcam.ui.views.walk_text import format_progress
 from fieldcam.workflows.walk.device_status import Battery, is_battery_low, read_batteries
 
 STATUS_INTERVAL_S = 10.0

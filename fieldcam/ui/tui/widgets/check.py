@@ -10,12 +10,13 @@ from textual.widgets import Button
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
-from fieldcam.ui.tui.appearance import FILLS, Appearance, Tone
-from fieldcam.ui.tui.list_check import Action, CheckView, Control
+from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.tui.widgets.basic import BigButton, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.views.band import FILLS, Tone
+from fieldcam.ui.views.check.list_check import Action, CheckView, Control
 
 MAX_BUTTONS = 10
 KEYLESS_LABELS = Control.LEFT, Control.RIGHT, Control.SMALLER, Control.LARGER

@@ -31,19 +31,20 @@ from fieldcam.report.photos import (
     list_extremes,
 )
 from fieldcam.types import DetectionRef, EntryId, ImageU8
-from fieldcam.ui.tui.appearance import FILLS, Appearance, ImageStyle, Tone
-from fieldcam.ui.tui.base_app import BaseApp
-from fieldcam.ui.tui.mosaic import Mosaic
-from fieldcam.ui.tui.pixels import encode_kitty, encode_sixel, erase_kitty
-from fieldcam.ui.tui.terminal import LINK, PROBE
-from fieldcam.ui.tui.widgets.sketch import (
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.base_app import BaseApp
+from fieldcam.ui.terminal.capabilities import LINK, PROBE
+from fieldcam.ui.terminal.mosaic import Mosaic
+from fieldcam.ui.terminal.pixels import encode_kitty, encode_sixel, erase_kitty
+from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.views.band import FILLS, Tone
+from fieldcam.ui.views.sketch import (
     LiveSketch,
     PhotoSketch,
     Sketch,
     draw_sketch,
     format_image_error,
 )
-from fieldcam.ui.tui.widgets.strip import StripSketch
 
 PICTURE_GROUP = "picture"
 """The group of the workers that draw."""

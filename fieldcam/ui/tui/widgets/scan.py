@@ -22,10 +22,7 @@ from fieldcam.season.queries.strips import format_remark
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
-from fieldcam.ui.tui.appearance import Appearance, Tone
-from fieldcam.ui.tui.text.check import Speed, classify_rate
-from fieldcam.ui.tui.text.walk import Band, format_views
-from fieldcam.ui.tui.walk_view import WalkView
+from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.tui.widgets.basic import (
     Cell,
     Line,
@@ -36,7 +33,11 @@ from fieldcam.ui.tui.widgets.basic import (
     titled,
 )
 from fieldcam.ui.tui.widgets.pictures import LOADING, create_picture
-from fieldcam.ui.tui.widgets.sketch import LiveSketch, PhotoSketch, sketch_photo
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.check_text import Speed, classify_rate
+from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, sketch_photo
+from fieldcam.ui.views.walk import WalkView
+from fieldcam.ui.views.walk_text import format_views
 
 _Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
 SPEEDS = {Speed.FAST: ("▲ fast", "bold $success"), Speed.SLOW: ("▼ slow", "bold $secondary")}

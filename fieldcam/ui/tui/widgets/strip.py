@@ -12,7 +12,7 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.strips import draw_close_up, draw_comparison
 from fieldcam.types import ImageU8
-from fieldcam.ui.tui.widgets.sketch import PhotoSketch
+from fieldcam.ui.views.sketch import PhotoSketch
 
 GAP_PX = 2
 SHARP_PX = 128

@@ -25,10 +25,9 @@ from fieldcam.types.fruitlet_lists import (
     ScanOutcome,
 )
 from fieldcam.types.results import PointPx, SpanPx, find_tapped, make_unsized
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.text import check as text
-from fieldcam.ui.tui.text.walk import Band
-from fieldcam.ui.tui.widgets.sketch import (
+from fieldcam.ui.views import check_text as text
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.sketch import (
     Marks,
     PhotoSketch,
     Window,

@@ -6,7 +6,7 @@ from queue import SimpleQueue
 
 import pytest
 
-from fieldcam.ui.tui.awake import MAY_SLEEP, inhibit_idle, stay_awake
+from fieldcam.ui.terminal.awake import MAY_SLEEP, inhibit_idle, stay_awake
 
 
 def install_inhibitor(folder: Path, monkeypatch: pytest.MonkeyPatch, script: str) -> None:

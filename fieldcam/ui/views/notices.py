@@ -7,8 +7,7 @@ from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.season.commands.errors import Alternative
 from fieldcam.types import cluster_name
 from fieldcam.types.fruitlet_lists import NextStep
-from fieldcam.ui.tui.keys import format_menu_hint
-from fieldcam.ui.tui.sound import Tune
+from fieldcam.ui.views.band import Tune, format_menu_hint
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from fieldcam.workflows.walk import messages
 

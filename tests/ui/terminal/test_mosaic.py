@@ -16,10 +16,10 @@ from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, revisited
 
 from fieldcam.season.commands.state import WalkState
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle
-from fieldcam.ui.tui.mosaic import GRAYS, HALF_BLOCK, Mosaic
-from fieldcam.ui.tui.terminal import LINK
-from fieldcam.ui.tui.widgets.sketch import LiveSketch, Marks, PhotoSketch
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
+from fieldcam.ui.terminal.capabilities import LINK
+from fieldcam.ui.terminal.mosaic import GRAYS, HALF_BLOCK, Mosaic
+from fieldcam.ui.views.sketch import LiveSketch, Marks, PhotoSketch
 
 NOISE = np.random.default_rng(0).integers(0, 256, (8, 12, 3), np.uint8)
 

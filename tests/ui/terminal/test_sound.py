@@ -10,18 +10,18 @@ import numpy as np
 import pytest
 from psutil import Process
 
-from fieldcam.ui.tui import sound
-from fieldcam.ui.tui.sound import (
+from fieldcam.ui.terminal import sound
+from fieldcam.ui.terminal.sound import (
     NO_SOUND,
     RINGS,
     Output,
     Player,
     Silence,
-    Tune,
     choose_sound,
     synthesize,
 )
-from fieldcam.ui.tui.speaker import HEADER, RATE_HZ, WAKE_S, stream_samples
+from fieldcam.ui.terminal.speaker import HEADER, RATE_HZ, WAKE_S, stream_samples
+from fieldcam.ui.views.band import Tune
 
 NULL_SPEAKER = (*sound.SPEAKERS[0][:-1], "null")
 """The real process, with a device that takes samples at their true rate."""

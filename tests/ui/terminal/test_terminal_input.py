@@ -10,7 +10,7 @@ from support.terminals import Terminal
 from fieldcam.storage.journal.events import Calipered
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.ui.cli import main
-from fieldcam.ui.tui.readings import KeyBurst
+from fieldcam.ui.terminal.readings import KeyBurst
 
 
 def test_a_pause_or_a_new_number_ends_a_burst() -> None:

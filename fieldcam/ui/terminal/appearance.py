@@ -21,29 +21,11 @@ from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
-from fieldcam.ui.tui.pixels import SIXEL_COLORS, Framebuffer
-from fieldcam.ui.tui.terminal import DEFAULT_CELL_PX, Graphics, has_utf8
+from fieldcam.ui.terminal.capabilities import DEFAULT_CELL_PX, Graphics, has_utf8
+from fieldcam.ui.terminal.pixels import SIXEL_COLORS, Framebuffer
+from fieldcam.ui.views.band import FILLS
 
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
-
-
-class Tone(StrEnum):
-    """The kind of a state."""
-
-    GOOD = "good"
-    ASK = "ask"
-    BAD = "bad"
-    BUSY = "busy"
-    PLAIN = "plain"
-
-
-FILLS = {
-    Tone.GOOD: "#4ade80",
-    Tone.ASK: "#fbbf24",
-    Tone.BAD: "#f87171",
-    Tone.BUSY: "#7dd3fc",
-    Tone.PLAIN: "#d4d4d8",
-}
 
 
 def _make_theme(name: str, dark: bool, line: str, **colors: str) -> Theme:
@@ -121,7 +103,7 @@ class Appearance:
 def _ask_terminal() -> Graphics:
     if system.IS_WINDOWS:
         return Graphics()
-    from fieldcam.ui.tui.posix_terminal import query_graphics
+    from fieldcam.ui.terminal.posix_terminal import query_graphics
 
     return query_graphics()
 

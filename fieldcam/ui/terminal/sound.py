@@ -5,7 +5,6 @@ import subprocess
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from enum import StrEnum
 from functools import lru_cache
 from time import monotonic
 from typing import Protocol
@@ -14,7 +13,8 @@ import numpy as np
 
 from fieldcam._util import system
 from fieldcam._util.subprocesses import PYTHON
-from fieldcam.ui.tui.speaker import HEADER, RATE_HZ
+from fieldcam.ui.terminal.speaker import HEADER, RATE_HZ
+from fieldcam.ui.views.band import Tune
 
 VARIABLE = "FIELDCAM_SOUND"
 CHOICES = ("tones", "bell", "none")
@@ -22,7 +22,7 @@ BACKENDS = (
     ("pulseaudio", "alsa") if system.IS_LINUX else ("wasapi" if system.IS_WINDOWS else "coreaudio",)
 )
 """The sound systems to try, by miniaudio's names. PipeWire serves PulseAudio's clients too."""
-SPEAKERS = tuple((*PYTHON, "-m", "fieldcam.ui.tui.speaker", backend) for backend in BACKENDS)
+SPEAKERS = tuple((*PYTHON, "-m", "fieldcam.ui.terminal.speaker", backend) for backend in BACKENDS)
 VOICES = ("espeak-ng", "espeak")
 OPEN_S, ANSWER_S = 4.0, 1.0
 """How long a speaker may take to start its first sound, and any later one."""
@@ -31,23 +31,6 @@ RETRY_S = 10.0
 WAV_HEADER_BYTES = 44
 NO_SOUND = "No sound device works, so only the terminal's bell rings. Run `fieldcam doctor`."
 Command = Sequence[str]
-
-
-class Tune(StrEnum):
-    """A sound to play."""
-
-    LEFT = "left"
-    RIGHT = "right"
-    UP = "up"
-    DOWN = "down"
-    CLOSER = "closer"
-    FARTHER = "farther"
-    PHOTO = "photo"
-    CIRCLE = "circle"
-    STOP = "stop"
-    DONE = "done"
-    QUESTION = "question"
-    ERROR = "error"
 
 
 _NOTES = {

@@ -19,10 +19,10 @@ from textual.widgets import Static
 
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.ui.cli import main
-from fieldcam.ui.tui.base_app import BaseApp, run_to_answer
+from fieldcam.ui.terminal.base_app import BaseApp, run_to_answer
+from fieldcam.ui.terminal.capabilities import LINK, MAX_WAITING_WRITES
 from fieldcam.ui.tui.dialogs.startup import ask_to_recover
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.terminal import LINK, MAX_WAITING_WRITES
 
 pytestmark = pytest.mark.integration
 
@@ -148,7 +148,7 @@ def test_app_runs_and_ends_while_its_terminal_is_stalled(
             await asyncio.sleep(0.1)
             (tmp_path / str(LINK.writes.qsize())).touch()
 
-    monkeypatch.setattr("fieldcam.ui.tui.posix_terminal.STALL_S", 0.2)
+    monkeypatch.setattr("fieldcam.ui.terminal.posix_terminal.STALL_S", 0.2)
     with Terminal(lambda: run_to_answer(App())) as terminal:
         terminal.wait_for("Started")
         terminal.press("x")

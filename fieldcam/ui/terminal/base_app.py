@@ -39,7 +39,7 @@ from textual.worker import WorkerFailed
 
 from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
-from fieldcam.ui.tui.appearance import (
+from fieldcam.ui.terminal.appearance import (
     DARK,
     LIGHT,
     Appearance,
@@ -48,9 +48,9 @@ from fieldcam.ui.tui.appearance import (
     load_switches,
     save_switches,
 )
-from fieldcam.ui.tui.contrast import Readable
-from fieldcam.ui.tui.readings import BURST_GAP_S, CURSOR_KEYS, KeyBurst
-from fieldcam.ui.tui.terminal import LINK, MIN_TIMED_CHARS
+from fieldcam.ui.terminal.capabilities import LINK, MIN_TIMED_CHARS
+from fieldcam.ui.terminal.contrast import Readable
+from fieldcam.ui.terminal.readings import BURST_GAP_S, CURSOR_KEYS, KeyBurst
 
 ROUNDS = 3
 """The passes from the focused widget to the app: the key, its message and a new screen."""
@@ -259,7 +259,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         """Read the size of a cell again. A new font changes it, but not the rows and columns."""
         if self.appearance.image_style is not ImageStyle.SIXEL or system.IS_WINDOWS:
             return
-        from fieldcam.ui.tui.posix_terminal import read_cell_px
+        from fieldcam.ui.terminal.posix_terminal import read_cell_px
 
         cell_px = None if sys.__stdout__ is None else read_cell_px(sys.__stdout__.fileno())
         if cell_px is not None and cell_px != self.appearance.cell_px:
@@ -298,7 +298,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         found = super().get_driver_class()
         if found.__name__ != "LinuxDriver":
             return found
-        from fieldcam.ui.tui.posix_terminal import TerminalDriver
+        from fieldcam.ui.terminal.posix_terminal import TerminalDriver
 
         return TerminalDriver
 

@@ -14,9 +14,8 @@ from fieldcam.types import ReasonCode, ScanState, Status, WalkRoute
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.walk import build_band, format_views
+from fieldcam.ui.views.band import Tone, Tune
+from fieldcam.ui.views.walk_text import build_band, format_views
 
 Look = tuple[Tone, str, Tune | None]
 

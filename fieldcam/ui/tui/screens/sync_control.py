@@ -20,13 +20,13 @@ from fieldcam.storage.store.store import open_read_only
 from fieldcam.storage.sync.remotes import normalize_address
 from fieldcam.storage.sync.state import list_remotes
 from fieldcam.storage.sync.status import Unsynced, count_unsynced
-from fieldcam.ui.tui.base_app import BaseApp
+from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog
 from fieldcam.ui.tui.dialogs.file_picker import FolderDialog
 from fieldcam.ui.tui.dialogs.sync import PairingDialog, SyncDialog
 from fieldcam.ui.tui.screens.base import FullScreen
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.views.band import Tune
+from fieldcam.ui.views.notices import Notice
 from fieldcam.workflows.syncing import (
     Drive,
     SyncResult,

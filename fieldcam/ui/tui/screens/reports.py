@@ -8,7 +8,7 @@ from fieldcam._util import system
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam._util.subprocesses import run_task
 from fieldcam.errors import FieldcamError
-from fieldcam.ui.tui.text.notices import Notice
+from fieldcam.ui.views.notices import Notice
 
 Arguments = TypeVarTuple("Arguments")
 

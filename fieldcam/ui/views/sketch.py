@@ -1,6 +1,6 @@
 """Pictures of a cluster: a photo, a zoomed part of one, or the live preview, with numbered rings.
 
-A sketch says what to show. `widgets.pictures` draws it in pixels, in cells or as a diagram. The
+A sketch says what to show. A front end draws it in pixels, in cells or as a diagram. The
 rings and labels are those of `fieldcam.report.photos`, and its image is the rectified left one.
 """
 
@@ -41,7 +41,7 @@ from fieldcam.types import (
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
-from fieldcam.ui.tui.appearance import FILLS, Tone
+from fieldcam.ui.views.band import FILLS, Tone
 from fieldcam.workflows.walk.messages import Previewed
 
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."

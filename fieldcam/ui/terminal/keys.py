@@ -92,11 +92,6 @@ def bind_to_menu(name: str, action: str, tooltip: str) -> Binding:
     return Binding(placeholder, action, name, show=False, tooltip=tooltip)
 
 
-def format_menu_hint(name: str) -> str:
-    """Return how to run a command of `bind_to_menu`, such as "Press / and choose Device"."""
-    return f"Press / and choose {name}"
-
-
 def format_key(key: str) -> str:
     """Return a key's display name in ASCII."""
     if key.startswith("ctrl+"):

@@ -1,6 +1,6 @@
 """The band of a walk: its state and the next action, as words, color and sound."""
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from fieldcam._util.text import format_count
 from fieldcam.season.commands.foreign_tags import ForeignTag
@@ -10,29 +10,11 @@ from fieldcam.types import Answer, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.keys import format_menu_hint
-from fieldcam.ui.tui.scan_phase import ScanPhase, find_scan_phase
-from fieldcam.ui.tui.sound import Tune
-from fieldcam.ui.tui.text.check import format_reason, format_tally, name_unsettled
+from fieldcam.ui.views.band import Band, Tone, Tune, format_menu_hint
+from fieldcam.ui.views.check_text import format_reason, format_tally, name_unsettled
+from fieldcam.ui.views.scan_phase import ScanPhase, find_scan_phase
 
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
-
-
-@dataclass(frozen=True, slots=True)
-class Band:
-    """A state and what to do about it."""
-
-    tone: Tone
-    headline: str
-    """A symbol and a word or two."""
-    sentence: str
-    badge: str = ""
-    """What the picture shows in large letters."""
-    tune: Tune | None = None
-    speech: str = ""
-    is_result: bool = False
-    """Whether the scan needs no more views, so that the operator can check its fruitlets."""
 
 
 NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has started on the laptop.")

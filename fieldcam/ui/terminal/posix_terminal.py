@@ -20,7 +20,7 @@ from textual.drivers._writer_thread import WriterThread
 from textual.drivers.linux_driver import LinuxDriver
 
 from fieldcam._util import system
-from fieldcam.ui.tui.terminal import (
+from fieldcam.ui.terminal.capabilities import (
     ANSWER_START,
     ATTRIBUTES,
     CONSOLE_TABLE,

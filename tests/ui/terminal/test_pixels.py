@@ -9,7 +9,13 @@ import numpy as np
 import pytest
 
 from fieldcam.types import Floats, ImageU8
-from fieldcam.ui.tui.pixels import KITTY_CHUNK, Framebuffer, encode_kitty, encode_sixel, erase_kitty
+from fieldcam.ui.terminal.pixels import (
+    KITTY_CHUNK,
+    Framebuffer,
+    encode_kitty,
+    encode_sixel,
+    erase_kitty,
+)
 
 COLORS = np.array([(0, 0, 0), (255, 0, 0), (0, 255, 0), (40, 90, 250), (255, 255, 255)], np.uint8)
 SIXEL = r"#(\d+)(?:;2;(\d+);(\d+);(\d+))?|(?:!(\d+))?([?-~])|([$-])"

@@ -62,7 +62,7 @@ def test_reopened_prompt_is_empty() -> None:
 
 
 def test_stuck_handler_does_not_block_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.ui.tui.base_app.KEY_TIMEOUT_S", 0.05)
+    monkeypatch.setattr("fieldcam.ui.terminal.base_app.KEY_TIMEOUT_S", 0.05)
 
     async def script(driven: AppDriver) -> None:
         theme = driven.app.theme

@@ -9,8 +9,8 @@ from rich.cells import cell_len
 from slow_walk import walk_in
 from support.terminals import Terminal
 
-from fieldcam.ui.tui.appearance import Appearance, ImageStyle, choose_appearance
-from fieldcam.ui.tui.terminal import Graphics, has_utf8, to_ascii
+from fieldcam.ui.terminal.appearance import Appearance, ImageStyle, choose_appearance
+from fieldcam.ui.terminal.capabilities import Graphics, has_utf8, to_ascii
 
 UMLAUT_IN_LATIN_1 = "\udcfc"
 

@@ -6,16 +6,10 @@ from functools import cached_property
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
 from fieldcam.types.state import CameraState
-from fieldcam.ui.tui.appearance import Tone
-from fieldcam.ui.tui.text.check import format_tally
-from fieldcam.ui.tui.text.walk import Band, build_band
-from fieldcam.ui.tui.widgets.sketch import (
-    LiveSketch,
-    PhotoSketch,
-    mark_expected,
-    mark_live,
-    sketch_photo,
-)
+from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.check_text import format_tally
+from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, mark_expected, mark_live, sketch_photo
+from fieldcam.ui.views.walk_text import build_band
 from fieldcam.workflows.walk.messages import Previewed
 
 

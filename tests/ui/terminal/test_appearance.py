@@ -20,10 +20,9 @@ from textual.theme import Theme
 
 from fieldcam.types import PixelFormat, Status
 from fieldcam.types.fruitlet_lists import NextStep
-from fieldcam.ui.tui import terminal
-from fieldcam.ui.tui.appearance import (
+from fieldcam.ui.terminal import capabilities as terminal
+from fieldcam.ui.terminal.appearance import (
     DARK,
-    FILLS,
     LIGHT,
     Appearance,
     ImageStyle,
@@ -32,9 +31,10 @@ from fieldcam.ui.tui.appearance import (
     load_switches,
     save_switches,
 )
-from fieldcam.ui.tui.contrast import Readable, compute_contrast
-from fieldcam.ui.tui.terminal import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to_ascii
+from fieldcam.ui.terminal.capabilities import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to_ascii
+from fieldcam.ui.terminal.contrast import Readable, compute_contrast
 from fieldcam.ui.tui.widgets.histogram import EIGHTHS
+from fieldcam.ui.views.band import FILLS
 from fieldcam.workflows.walk.messages import Previewed
 
 pytestmark = pytest.mark.integration
@@ -258,7 +258,7 @@ def test_link_is_judged_by_the_answer_after_each_picture(monkeypatch: pytest.Mon
 def test_sixels_in_tmux_need_a_client_that_has_them(
     monkeypatch: pytest.MonkeyPatch, environ: dict[str, str], features: str, works: bool
 ) -> None:
-    from fieldcam.ui.tui.posix_terminal import _reaches_screen
+    from fieldcam.ui.terminal.posix_terminal import _reaches_screen
 
     monkeypatch.setattr(
         "subprocess.run", lambda *_, **__: CompletedProcess((), 0, features.encode())
