@@ -19,7 +19,7 @@ from fieldcam.report.summary import (
     summarize_forecast,
 )
 from fieldcam.ui.cli.forecast_text import format_forecast, format_gauge
-from fieldcam.ui.tui.text import growth as screen
+from fieldcam.ui.tui.text import forecast as screen
 
 
 @pytest.fixture(scope="module")

@@ -21,7 +21,7 @@ from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 from fieldcam.ui.cli.forecast_text import format_forecast
-from fieldcam.ui.tui.text.growth import list_figures
+from fieldcam.ui.tui.text.forecast import list_figures
 
 
 @pytest.mark.integration

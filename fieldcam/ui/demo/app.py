@@ -120,7 +120,9 @@ class DemoApp(FieldcamApp):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
         Binding("ctrl+r", "restart", "Restart", show=False, tooltip="Demo: start again"),
-        Binding("g", "growth", "Growth", show=False, id="growth", tooltip="Growth: thin again?"),
+        Binding(
+            "g", "forecast", "Forecast", show=False, tooltip="Forecast: thin again?"
+        ),
     ]
 
     def __init__(self, run: DemoRun, is_over: bool, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
@@ -282,7 +284,7 @@ class DemoApp(FieldcamApp):
     @work(group="ending")
     async def _play_ending(self) -> None:
         """Show the forecast. Then sync, let the office ingest, and sync again for its receipt."""
-        self.action_growth()
+        self.action_forecast()
         self._pressed_s = monotonic()
         while monotonic() < self._pressed_s + TURN_S or not isinstance(self.screen, FullScreen):
             await asyncio.sleep(POLL_S)

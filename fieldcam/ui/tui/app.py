@@ -47,7 +47,7 @@ from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.ui.tui.screens.device_screen import DeviceScreen
-from fieldcam.ui.tui.screens.growth_screen import GrowthScreen
+from fieldcam.ui.tui.screens.forecast_screen import ForecastScreen
 from fieldcam.ui.tui.screens.help_screen import HelpScreen
 from fieldcam.ui.tui.screens.reports import publish_report
 from fieldcam.ui.tui.screens.route_screen import RouteScreen
@@ -69,7 +69,7 @@ from fieldcam.workflows.walk.setup import WalkSetup
 
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit? You can resume your work the next time you start."
-WALK_ACTIONS = ("route", "calipers", "check", "cluster", "growth", "device", "restart_analysis")
+WALK_ACTIONS = ("route", "calipers", "check", "cluster", "forecast", "device", "restart_analysis")
 PHOTO_ACTIONS = ("check", "cluster", "viewfinder")
 """The actions that need a camera, or else a block that has photos."""
 CAMERA_ACTIONS = (
@@ -95,7 +95,7 @@ class FieldcamApp(BaseApp[None]):
     """What the walk was started for. To see the advice or check clusters, their screen opens."""
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
-        Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
+        Binding("g", "forecast", "Forecast", tooltip="Forecast: thin again?"),
         Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
         bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
         bind_to_menu("Device", "device", "Device: camera and disk"),
@@ -159,7 +159,7 @@ class FieldcamApp(BaseApp[None]):
         self._is_closing_walk = False
         self._has_asked_operator = False
         self._answers: dict[EntryId, Assumptions] = {}
-        """The answers on the Growth screen by block. They may not hold for the next visit."""
+        """The answers on the Forecast screen by block. They may not hold for the next visit."""
         self.navigation_guard = NavigationGuard(self)
         self.shutter_keys = join_shutter_keys()
         self._walk_key: tuple[EntryId | None, float | None] = (None, None)
@@ -307,8 +307,8 @@ class FieldcamApp(BaseApp[None]):
         screen = self.screen_stack[-1] if self.screen_stack else None
         if isinstance(screen, FullScreen) and screen.too_small:
             return action in SMALL_WINDOW_ACTIONS
-        if action in ("route", "growth") and isinstance(screen, RouteScreen | GrowthScreen):
-            return (action == "growth") is isinstance(screen, RouteScreen)
+        if action in ("route", "forecast") and isinstance(screen, RouteScreen | ForecastScreen):
+            return (action == "forecast") is isinstance(screen, RouteScreen)
         return self._offers(action)
 
     def _offers(self, action: str) -> bool:
@@ -381,7 +381,7 @@ class FieldcamApp(BaseApp[None]):
             self.push_screen(CheckScreen(self.walk, self.state, self._refresh_viewfinder, scan))
 
     def action_leave_page(self) -> None:
-        """Close the Growth, Route or Calipers screen. Without a camera, that can end the walk."""
+        """Close the Forecast, Route or Calipers screen. Without a camera, that can end the walk."""
         if self.has_camera:
             self.pop_screen()
         elif self.screen is self.base_page or self.opening_task in LOOKING_TASKS:
@@ -393,9 +393,9 @@ class FieldcamApp(BaseApp[None]):
         """End the walk, and go to the Start screen."""
         self._close_walk(then=self._show_start)
 
-    def action_growth(self) -> None:
-        """Open the Growth screen."""
-        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._answers))
+    def action_forecast(self) -> None:
+        """Open the Forecast screen."""
+        self.open_page(lambda walk, state: ForecastScreen(walk, state, self._answers))
 
     def action_device(self) -> None:
         """Open the Device screen."""
@@ -488,9 +488,9 @@ class FieldcamApp(BaseApp[None]):
             self._open_task_page()
 
     def _open_task_page(self) -> None:
-        """Open the Growth, Route or Check screen, if the user did not come to measure."""
+        """Open the Forecast, Route or Check screen, if the user did not come to measure."""
         if self.opening_task is Task.ADVICE:
-            self.action_growth()
+            self.action_forecast()
         elif self.opening_task in LOOKING_TASKS:
             self.action_route()
         if self.opening_task is Task.CHECK:

@@ -17,7 +17,7 @@ APP_COMMANDS = (
     ("Calipers", "Walk the route without a camera", "calipers"),
     ("Check lists", "Go through the lists that need a check", "check"),
     ("Cluster", "Photos, matches and caliper sizes", "cluster"),
-    ("Growth", "Whether to spray again, and why", "growth"),
+    ("Forecast", "Whether to spray again, and why", "forecast"),
     ("Sync", "Copy photos and records to a drive or an office", "sync"),
     ("Report", "Write the block's printable report", "report"),
     ("Device", "Camera, networks, disk, battery, analysis", "device"),

@@ -52,7 +52,7 @@ def build_foreign_tag_band(tag: ForeignTag) -> Band:
 
 
 def build_covered_band(state: WalkState, cover: str) -> Band:
-    """Return the band of a walk that waits behind `cover`, such as "the Growth screen"."""
+    """Return the band of a walk that waits behind `cover`, such as "the Forecast screen"."""
     if state.route.is_complete and state.route.planned:
         return Band(Tone.GOOD, "✓ ALL DONE", f"The laptop shows {cover}.")
     return Band(Tone.PLAIN, "○ PAUSED", f"The walk waits while the laptop shows {cover}.")

@@ -40,7 +40,7 @@ SCREENS = {
     "": "Walk",
     "o": "Route",
     "v": "Cluster",
-    "g": "Growth",
+    "g": "Forecast",
     "i": "Device",
     "m": "Calipers",
     "o c": "Check",
@@ -195,8 +195,8 @@ def test_footer_explains_and_presses_the_key_under_the_pointer(size: tuple[int, 
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         footer = driven.app.screen.query_one(KeyFooter)
-        await driven.pilot.hover(footer, driven.find_in_footer("Growth"))
-        assert footer.tooltip == "Growth: thin again?"
+        await driven.pilot.hover(footer, driven.find_in_footer("Forecast"))
+        assert footer.tooltip == "Forecast: thin again?"
         await driven.click(footer, driven.find_in_footer(" ? Help"))
         assert driven.title == "Walk"
         await driven.click(footer, driven.find_in_footer("? Help"))

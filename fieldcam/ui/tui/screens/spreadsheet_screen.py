@@ -1,4 +1,4 @@
-"""The Growth screen for a spreadsheet."""
+"""The Forecast screen for a spreadsheet."""
 
 import asyncio
 import shutil
@@ -20,13 +20,13 @@ from fieldcam.season.queries.spreadsheets import (
     write_spreadsheet_report,
 )
 from fieldcam.ui.tui.dialogs.spreadsheets import review_spreadsheet
-from fieldcam.ui.tui.screens.growth_screen import ForecastScreen
+from fieldcam.ui.tui.screens.forecast_screen import BaseForecastScreen
 from fieldcam.ui.tui.screens.reports import publish_report
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.views.notices import Notice
 
 
-class SpreadsheetScreen(ForecastScreen):
+class SpreadsheetScreen(BaseForecastScreen):
     """The forecast of a spreadsheet, which asks at once if the advice depends on a question."""
 
     about = "This screen shows whether to spray again, and why. The spreadsheet is never changed."
@@ -55,14 +55,14 @@ class SpreadsheetScreen(ForecastScreen):
         try:
             forecast = await asyncio.to_thread(forecast_spreadsheet, self._sheet, self._today)
         except Exception as error:  # Otherwise the screen would wait forever.
-            self.call_later(self.show_growth, None, str(as_fieldcam_error(error)))
+            self.call_later(self.show_forecast, None, str(as_fieldcam_error(error)))
         else:
-            self.call_later(self._show_forecast, forecast)  # A closing screen drops this call.
+            self.call_later(self._show_loaded, forecast)  # A closing screen drops this call.
 
-    def _show_forecast(self, forecast: ForecastSummary) -> None:
+    def _show_loaded(self, forecast: ForecastSummary) -> None:
         self.notes = forecast.reading_lines + forecast.notes
         self.assumptions = self._sheet.load_assumptions()
-        self.show_growth(forecast)
+        self.show_forecast(forecast)
         if forecast.advice.question is not None and self.is_active:
             self.action_answer()
 
@@ -79,7 +79,7 @@ class SpreadsheetScreen(ForecastScreen):
             if sheet := await review_spreadsheet(self.app, self._sheet, (), self._today):
                 self._change(sheet)
         except InputError as error:
-            self.show_growth(None, str(error))
+            self.show_forecast(None, str(error))
 
     def _change(self, sheet: Spreadsheet) -> None:
         self._sheet = sheet

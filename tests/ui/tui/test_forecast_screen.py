@@ -1,4 +1,4 @@
-"""The Growth screen: prediction, target, trend, warnings and their inputs."""
+"""The Forecast screen: prediction, target, trend, warnings and their inputs."""
 
 import asyncio
 import json
@@ -27,7 +27,7 @@ from fieldcam.storage.journal.events import Added, Analyzed, SettingChanged, Spr
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import DataKind, Setting
-from fieldcam.ui.tui.screens.growth_screen import ForecastScreen
+from fieldcam.ui.tui.screens.forecast_screen import BaseForecastScreen
 from fieldcam.ui.tui.widgets.basic import Table
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 
@@ -101,7 +101,7 @@ def test_recommendation_follows_the_current_plan(grown: Grown) -> None:
         set_up(grown.made, bloom=40, target=70)
         await driven.send(grown.state)
         assert "Too few clusters" in driven.read("#sentence")
-        check_golden("growth-80x24", driven.text)
+        check_golden("forecast-80x24", driven.text)
         await driven.press("g")
         assert driven.title == "Walk"
 
@@ -111,16 +111,16 @@ def test_recommendation_follows_the_current_plan(grown: Grown) -> None:
 def test_trees_are_shown_after_an_early_layout(
     grown: Grown, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    show_growth = ForecastScreen.show_growth
+    show_forecast = BaseForecastScreen.show_forecast
 
     def show_and_lay_out(
-        screen: ForecastScreen, growth: ForecastSummary | None, problem: str
+        screen: BaseForecastScreen, growth: ForecastSummary | None, problem: str
     ) -> None:
         """Lay out the screen before its tables have measured their rows, as on a busy machine."""
-        show_growth(screen, growth, problem)
+        show_forecast(screen, growth, problem)
         screen._refresh_layout()  # noqa: SLF001
 
-    monkeypatch.setattr(ForecastScreen, "show_growth", show_and_lay_out)
+    monkeypatch.setattr(BaseForecastScreen, "show_forecast", show_and_lay_out)
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -134,7 +134,7 @@ def test_trees_are_shown_after_an_early_layout(
 def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     set_up(grown.made, bloom=40, target=70)
     monkeypatch.setattr(
-        "fieldcam.ui.tui.text.growth.format_details", lambda _: map("line {}".format, range(50))
+        "fieldcam.ui.tui.text.forecast.format_details", lambda _: map("line {}".format, range(50))
     )
 
     async def script(driven: AppDriver) -> None:
@@ -210,7 +210,7 @@ def test_listed_cluster_can_be_opened(grown: Grown) -> None:
         await driven.press("enter")
         assert driven.title == "Cluster" and f"Tag {listed.get_row_at(1)[0]} " in driven.text
         await driven.press("escape")
-        assert driven.title == "Growth" and listed.cursor_row == 1
+        assert driven.title == "Forecast" and listed.cursor_row == 1
 
     drive(SMALL, script)
 
@@ -252,7 +252,7 @@ def test_crashed_query_is_reported(
     def dying(*_: object, **__: object) -> None:
         next(iter(()))
 
-    monkeypatch.setattr("fieldcam.ui.tui.screens.growth_screen.forecast_block", dying)
+    monkeypatch.setattr("fieldcam.ui.tui.screens.forecast_screen.forecast_block", dying)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
     async def script(driven: AppDriver) -> None:

@@ -1,4 +1,4 @@
-"""The layout of a forecast's summary as the band, tiles and tables of the Growth screen."""
+"""The layout of a forecast's summary as the band, tiles and tables of the Forecast screen."""
 
 from collections.abc import Iterator
 from dataclasses import replace

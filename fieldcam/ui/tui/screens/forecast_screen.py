@@ -1,4 +1,4 @@
-"""The Growth screen, with the block's thinning recommendation and the figures behind it."""
+"""The Forecast screen, with the block's thinning recommendation and the figures behind it."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
@@ -20,8 +20,8 @@ from fieldcam.types import EntryId, parse_fruit_number
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
-from fieldcam.ui.tui.text import growth as text
-from fieldcam.ui.tui.text.growth import list_answers
+from fieldcam.ui.tui.text import forecast as text
+from fieldcam.ui.tui.text.forecast import list_answers
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
 from fieldcam.ui.tui.widgets.gauge import CropGauge
@@ -32,10 +32,10 @@ from fieldcam.workflows.walk.interface import Walk
 TRACKING_MESSAGE = "Tracking fruitlets across visits"
 
 
-class ForecastScreen(FullScreen):
+class BaseForecastScreen(FullScreen):
     """A forecast on screen. Subclasses compute it and act on the answers."""
 
-    TITLE = "Growth"
+    TITLE = "Forecast"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Back", tooltip="Back"),
         Binding("a", "answer", "Answer", tooltip="Answer, change an assumption"),
@@ -50,7 +50,7 @@ class ForecastScreen(FullScreen):
     """The answers given so far."""
     notes: Sequence[str] = ()
     """Further lines for the details."""
-    _growth: ForecastSummary | None = None
+    _summary: ForecastSummary | None = None
 
     def body(self) -> ComposeResult:
         """Yield the recommendation, and below it the summary or the details."""
@@ -78,9 +78,9 @@ class ForecastScreen(FullScreen):
 
     def action_answer(self) -> None:
         """Ask for what the advice needs, or offer to change one of its assumptions."""
-        if self._growth is None:
+        if self._summary is None:
             return
-        question, answers = list_answers(self._growth, self.assumptions)
+        question, answers = list_answers(self._summary, self.assumptions)
 
         def apply(index: int | None) -> None:
             answer = None if index is None else list(answers.values())[index]
@@ -101,7 +101,7 @@ class ForecastScreen(FullScreen):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer the keys about a forecast only once there is one."""
-        is_missing = action in ("answer", "details", "matches") and self._growth is None
+        is_missing = action in ("answer", "details", "matches") and self._summary is None
         return not is_missing and super().check_action(action, parameters)
 
     def action_details(self) -> None:
@@ -128,59 +128,59 @@ class ForecastScreen(FullScreen):
         """Say in the band what is being done."""
         self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", sentence))
 
-    def show_growth(self, growth: ForecastSummary | None, problem: str = "") -> None:
+    def show_forecast(self, summary: ForecastSummary | None, problem: str = "") -> None:
         """Remember and display a finished forecast, or the reason why there is none."""
-        self._growth = growth
-        self.set_class(growth is not None, "-ready")
+        self._summary = summary
+        self.set_class(summary is not None, "-ready")
         self.refresh_bindings()
-        if growth is None:
+        if summary is None:
             self.query_one(BandPanel).show(Band(Tone.PLAIN, "○ NO FORECAST", problem))
             hint = "A forecast needs two visits, at least three days apart."
             self.query_one("#waiting", PlainText).update(hint)
             return
-        self.query_one(BandPanel).show(text.build_advice_band(growth))
+        self.query_one(BandPanel).show(text.build_advice_band(summary))
         tiles = self.query(".tile").results(PlainText)
-        for tile, (figure, caption) in zip(tiles, text.list_figures(growth), strict=True):
+        for tile, (figure, caption) in zip(tiles, text.list_figures(summary), strict=True):
             tile.update(Content.assemble((figure, "bold"), "\n", (caption, "$secondary")))
-        trees, rows = self.query_one("#by-tree", Table), list(text.list_tree_rows(growth))
+        trees, rows = self.query_one("#by-tree", Table), list(text.list_tree_rows(summary))
         trees.display = bool(rows)
         trees.fill(text.TREE_HEADINGS, rows)
         chart = self.query_one(RateHistogram)
-        found = growth.prediction
+        found = summary.prediction
         chart.border_title = (
             f"Growth from {format_day(found.start.first)} to {format_day(found.end.first)}"
         )
-        chart.show(growth.rates, growth.counts.fallen)
-        self.query_one(CropGauge).show(growth.gauge)
-        self.query_one("#visits", Table).fill(text.VISIT_HEADINGS, text.list_visit_rows(growth))
+        chart.show(summary.rates, summary.counts.fallen)
+        self.query_one(CropGauge).show(summary.gauge)
+        self.query_one("#visits", Table).fill(text.VISIT_HEADINGS, text.list_visit_rows(summary))
         warnings = [
-            Content.assemble(("! ", "bold $warning"), warning.brief) for warning in growth.warnings
+            Content.assemble(("! ", "bold $warning"), warning.brief) for warning in summary.warnings
         ] or [Content.assemble(("✓ ", "$success"), "There are no warnings.")]
         checks = list(warnings)
-        if growth.count_line is not None:
-            checks.append(Content.assemble(("# ", "bold $secondary"), f"{growth.count_line}."))
+        if summary.count_line is not None:
+            checks.append(Content.assemble(("# ", "bold $secondary"), f"{summary.count_line}."))
         self.query_one("#warnings", PlainText).update(Content("\n").join(checks))
         self.query_one("#check").border_title = (
             f"Check ({len(warnings)})" if warnings[1:] else "Check"
         )
-        lines = [*text.format_details(growth), *(f"\n{note}" for note in self.notes)]
+        lines = [*text.format_details(summary), *(f"\n{note}" for note in self.notes)]
         self.query_one("#report-lines", PlainText).update("\n".join(lines))
         self.show_list()
 
     def show_list(self) -> None:
         """Fill the list beside the details, if they are shown."""
-        if self._growth is not None and self.has_class("-details"):
+        if self._summary is not None and self.has_class("-details"):
             table = self.query_one("#clusters", Table)
             table.border_title = "Clusters"
-            table.fill(text.CLUSTER_HEADINGS, text.list_cluster_rows(self._growth))
+            table.fill(text.CLUSTER_HEADINGS, text.list_cluster_rows(self._summary))
             table.select(table.cursor_row)
 
 
-class GrowthScreen(ForecastScreen, Page):
+class ForecastScreen(BaseForecastScreen, Page):
     """A stored block's forecast, computed cluster by cluster in a worker thread."""
 
     about = (
-        "The Growth screen shows whether to spray again, and why.\nDetails lists the clusters."
+        "The Forecast screen shows whether to spray again, and why.\nDetails lists the clusters."
         " Select one and press Enter to open it."
     )
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -207,7 +207,7 @@ class GrowthScreen(ForecastScreen, Page):
         if (state.season, self.assumptions) != self._computed_for:
             self._computed_for = state.season, self.assumptions
             compute = partial(self._compute, state, self.assumptions)
-            self.load_in_background(compute, lambda found: self.show_growth(*found))
+            self.load_in_background(compute, lambda found: self.show_forecast(*found))
 
     def _compute(
         self, state: WalkState, assumptions: Assumptions
@@ -228,7 +228,7 @@ class GrowthScreen(ForecastScreen, Page):
             yield tag_id
 
     def _show_tracked(self, done: int, count: int) -> None:
-        if done and self._growth is None:
+        if done and self._summary is None:
             self.show_progress(f"{TRACKING_MESSAGE}, {done} of {count}.")
 
     def assume(self, assumptions: Assumptions) -> None:
@@ -258,11 +258,11 @@ class GrowthScreen(ForecastScreen, Page):
 
     def show_list(self) -> None:
         """Fill the list of clusters, or of uncertain matches."""
-        if self._growth is None or not self._lists_matches:
+        if self._summary is None or not self._lists_matches:
             super().show_list()
             return
         table = self.query_one("#clusters", Table)
-        matches = self._growth.uncertain_matches
+        matches = self._summary.uncertain_matches
         table.border_title = "Uncertain matches" if matches else "No match is uncertain"
         table.fill(text.MATCH_HEADINGS, map(text.format_match_row, matches))
         table.select(table.cursor_row)
@@ -270,11 +270,11 @@ class GrowthScreen(ForecastScreen, Page):
     def action_open(self) -> None:
         """Open the Cluster screen on the selected cluster or match."""
         table = self.query_one("#clusters", Table)
-        if self._growth is None or not self.has_class("-details") or not table.row_count:
+        if self._summary is None or not self.has_class("-details") or not table.row_count:
             return
         page = partial(ClusterScreen, self.walk, self.state)
         if self._lists_matches:
-            match = self._growth.uncertain_matches[table.cursor_row]
+            match = self._summary.uncertain_matches[table.cursor_row]
             self.app.push_screen(page(match.tag_id, match.day, parse_fruit_number(match.fruitlet)))
         else:
-            self.app.push_screen(page(self._growth.clusters[table.cursor_row].tag_id))
+            self.app.push_screen(page(self._summary.clusters[table.cursor_row].tag_id))
