@@ -120,9 +120,7 @@ class DemoApp(FieldcamApp):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
         Binding("ctrl+r", "restart", "Restart", show=False, tooltip="Demo: start again"),
-        Binding(
-            "g", "forecast", "Forecast", show=False, tooltip="Forecast: thin again?"
-        ),
+        Binding("g", "forecast", "Forecast", show=False, tooltip="Forecast: thin again?"),
     ]
 
     def __init__(self, run: DemoRun, is_over: bool, *arguments: Any, **options: Any) -> None:  # noqa: ANN401

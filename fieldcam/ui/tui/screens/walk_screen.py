@@ -52,9 +52,7 @@ class WalkScreen(RoutePage, CheckingPage):
     )
     skip_hint = "scan it instead."
     follows_camera = True
-    DATA_ACTIONS = frozenset(
-        {"shoot", "retake", "control", "undo", "redo", "next_tree", "start_again"}
-    )
+    DATA_ACTIONS = frozenset({"shoot", "retake", "control", "undo", "redo", "next_tree"})
     BINDINGS: ClassVar[list[BindingType]] = [
         SHUTTER_BINDING,
         Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
@@ -64,7 +62,6 @@ class WalkScreen(RoutePage, CheckingPage):
         Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
         MENU_BINDING,
         bind_to_menu("Skip", "skip", "Skip the cluster that is due"),
-        bind_to_menu("Start again", "start_again", "Start this cluster again"),
         bind_to_menu("Next tree", "next_tree", "Next tree"),
         bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),
         bind_to_menu("Note", "note", "Note on the photo"),
@@ -345,10 +342,6 @@ class WalkScreen(RoutePage, CheckingPage):
     def action_retake(self) -> None:
         """Discard the last pass, or the last single photo."""
         self.send(captures.retake)
-
-    def action_start_again(self) -> None:
-        """Discard all of today's work on the cluster."""
-        self.send(captures.start_again)
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""

@@ -19,7 +19,6 @@ from fieldcam.types import DetectionRef, Ellipse, EntryId
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import (
     Ambiguity,
-    Disagreement,
     FruitletList,
     ListedFruitlet,
     ScanOutcome,
@@ -432,7 +431,6 @@ class ListCheck:
             rare += bare
         elif listed.present or not self._is_at_tree:
             others += bare
-        others += self._offer_restore()
         point = partial(self._open, _Pointing(self._window[0], None))
         rare.append(Action(Control.MEASURE, "Point at a fruit", point))
         takes_enter = text.is_plain_confirmation(listed, self._is_at_tree)
@@ -464,13 +462,7 @@ class ListCheck:
             tally="",
             earlier=earlier,
             main=tuple(answers),
-            others=tuple(self._offer_restore()),
         )
-
-    def _offer_restore(self) -> list[Action]:
-        if Disagreement.REPLACED not in self._listed.disagreements:
-            return []
-        return [Action(Control.REOPEN, "Restore", partial(self._send, checks.restore, self._shown))]
 
     def _show_question(self, view: CheckView, question: _Question) -> CheckView:
         assert self.photos is not None
