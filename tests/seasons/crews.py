@@ -39,7 +39,7 @@ from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ScanOutcome
-from fieldcam.ui.views.check.list_check import Control
+from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import
 from fieldcam.workflows.walk import messages

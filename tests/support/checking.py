@@ -9,7 +9,8 @@ from fieldcam.season.queries.checks import load_list_photos
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef
 from fieldcam.types.fruitlet_lists import FruitletList
-from fieldcam.ui.views.check.list_check import CheckView, Control, ListCheck
+from fieldcam.ui.views.check.list_check import ListCheck
+from fieldcam.ui.views.check.view import CheckView, Control
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
 from support.factories.states import StubWalk

@@ -35,7 +35,7 @@ from fieldcam.storage.journal.fold import fold
 from fieldcam.storage.store.captures import get_exposure, save_images
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import EntryId, Presence, Reason, ReasonCode, ScanState, Status, Verdict
-from fieldcam.ui.views.check.list_check import Control
+from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.evaluation.comparison import compare_block
 from fieldcam.workflows.evaluation.documents import comparison_document
 

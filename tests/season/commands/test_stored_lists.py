@@ -32,7 +32,7 @@ from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.types import AnalysisResult, Answer, DetectionRef, Flag, Presence
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList
-from fieldcam.ui.views.check.list_check import Control
+from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.importing.withdrawal import withdraw
 
 TAG = 11

@@ -34,7 +34,7 @@ from fieldcam.storage.journal.events import (
     WalkOpened,
 )
 from fieldcam.types import RoutePosition, ScanState, Setting, Status, Verdict
-from fieldcam.ui.views.check.list_check import Control
+from fieldcam.ui.views.check.view import Control
 
 
 @pytest.fixture

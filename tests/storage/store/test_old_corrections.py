@@ -21,7 +21,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events, legacy
 from fieldcam.types import Answer
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
-from fieldcam.ui.views.check.list_check import Control
+from fieldcam.ui.views.check.view import Control
 
 RELEASE_0_9_0 = "7e506f0f"
 OLD_WALK = """

@@ -40,7 +40,7 @@ from fieldcam.types import (
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
-from fieldcam.ui.views.check.list_check import Control
+from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.walk.messages import Measured
 
 pytestmark = pytest.mark.integration

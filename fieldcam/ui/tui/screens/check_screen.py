@@ -24,7 +24,8 @@ from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.views.band import Band, Tone
-from fieldcam.ui.views.check.list_check import Action, CheckView, Control, ListCheck
+from fieldcam.ui.views.check.list_check import ListCheck
+from fieldcam.ui.views.check.view import Action, CheckView, Control
 from fieldcam.ui.views.check_text import TAP_HINT
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.walk_text import build_check_band

@@ -31,7 +31,7 @@ from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import FILLS, Band, Tone
-from fieldcam.ui.views.check.list_check import Action, CheckView
+from fieldcam.ui.views.check.view import Action, CheckView
 from fieldcam.ui.views.check_text import classify_rate
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.presets import SKIP_REASONS

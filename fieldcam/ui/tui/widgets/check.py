@@ -16,7 +16,7 @@ from fieldcam.ui.tui.widgets.pictures import create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.ui.tui.widgets.strip import StripSketch
 from fieldcam.ui.views.band import FILLS, Tone
-from fieldcam.ui.views.check.list_check import Action, CheckView, Control
+from fieldcam.ui.views.check.view import Action, CheckView, Control
 
 MAX_BUTTONS = 10
 KEYLESS_LABELS = Control.LEFT, Control.RIGHT, Control.SMALLER, Control.LARGER
