@@ -261,7 +261,7 @@ class CorruptResultError(StorageError):
 
 
 class DatabaseVersionError(StorageError):
-    """The database was written by a newer version of fieldcam."""
+    """A data folder or a remote has the format of another version of fieldcam."""
 
 
 class RemoteError(FieldcamError):

@@ -825,8 +825,6 @@ class _Tracker:
             return Ambiguity.UNLIKE_LAST_VISIT
         if is_confirmed:
             return None
-        if scan.has_old_corrections:
-            return Ambiguity.OLD_CORRECTIONS
         if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
             return Ambiguity.WHICH_CLUSTER
         if _has_mixed_views(scan, self.reconstruction):

@@ -303,8 +303,6 @@ class ScanInput:
     """Whether the entries are a finished caliper sheet, which stands in for any views."""
     disagreement: Disagreement | None = None
     """One that only the journal knows of."""
-    has_old_corrections: bool = False
-    """As in `Ambiguity.OLD_CORRECTIONS`."""
     is_ready: bool = True
     """False while it awaits the rest of a pass's results, or a person's answer to a warning."""
     is_called_bare: bool = False

@@ -79,8 +79,6 @@ class Ambiguity(StrEnum):
     """It shows fruit, although a person had said that the cluster is bare."""
     OTHER_CLUSTER = "other_cluster"
     """A person has said that its list is not of the tag's cluster."""
-    OLD_CORRECTIONS = "old_corrections"
-    """A person corrected its pictures before version 0.10.0, and those corrections are not used."""
 
 
 class Disagreement(StrEnum):

@@ -65,8 +65,6 @@ BAYER_CELLS: Mapping[PixelFormat, tuple[Cell, Cell, Cell, Cell]] = {
     PixelFormat.BAYER_BG8: ((1, 1), (0, 1), (1, 0), (0, 0)),
 }
 """The positions of red, the two greens and blue in each cell."""
-REPLAY_SERIALS = ("replay-left", "replay-right")
-"""Versions before 0.5.0 stored these for a replayed folder, whose cameras are unknown."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -94,7 +92,7 @@ class RawPair:
     def serials(self) -> tuple[str, str] | None:
         """The serial numbers of the left and right camera, or None if they are unknown."""
         serials = self.left_serial, self.right_serial
-        return serials if all(serials) and serials != REPLAY_SERIALS else None
+        return serials if all(serials) else None
 
     @property
     def has_flash(self) -> bool:
@@ -326,7 +324,7 @@ class SavedPass:
     """The tag that they show, even if the operator has since moved them to another."""
     frames: tuple[PassFrame, ...]
     loop: Path | None = None
-    """A small copy of all frames from its first view to its last. Version 0.6.0 kept none."""
+    """A small copy of all frames from its first view to its last."""
 
     @property
     def files(self) -> list[Path]:

@@ -21,10 +21,7 @@ from fieldcam.types.results import (
 )
 
 PASS_SCHEMA_VERSION = 3
-"""Increment this whenever the serialized format of `PassResult` changes.
-
-It began above that of `AnalysisResult`, so that version 0.6.0 asks to be updated.
-"""
+"""Increment this whenever the serialized format of `PassResult` changes."""
 
 
 class OutlineRef(NamedTuple):

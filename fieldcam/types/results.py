@@ -394,7 +394,7 @@ class AnalysisResult:
     processor: str = ""
     """The CPU class that ran the networks. Rounding differs slightly between classes."""
     providers: dict[str, str] = field(default_factory=dict)
-    """The ONNX Runtime execution provider of each network. Versions before 0.8.0 used the CPU."""
+    """The ONNX Runtime execution provider of each network."""
     schema_version: int = RESULT_SCHEMA_VERSION
 
     @property

@@ -165,7 +165,4 @@ def plan_analysis(
         # The operator has said which cluster it is, so accept whichever tag it shows.
         tag_id = tag_read
     listed = season.load_list(tag_id, capture.day) if is_next_view else FruitletList()
-    # Version 0.5.0 stored `is_followed` only with the result.
-    results = capture.facts.all(events.Analyzed)
-    is_followed = capture.taken.is_followed or any(result.is_followed for result in results)
-    return Analyze(saved, listed.build_expectation(tag_id, is_followed))
+    return Analyze(saved, listed.build_expectation(tag_id, capture.taken.is_followed))

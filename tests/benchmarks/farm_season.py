@@ -15,17 +15,17 @@ from time import perf_counter
 
 from msgspec.structs import replace as replace_event
 from support.factories.clusters import later, made_scan, ring
-from support.factories.results import encoded, to_pixel
+from support.factories.results import encoded
 from support.terminals import ESCAPE, Terminal
 from support.walks.stored import raw_pair, small_store
 
 from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
-from fieldcam.storage.journal import events, legacy
-from fieldcam.storage.store.folder import MARKER_NAME, READABLE_FORMATS
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.folder import MARKER_NAME
 from fieldcam.storage.store.store import Store, now
-from fieldcam.types import Action, EntryId
+from fieldcam.types import EntryId
 from fieldcam.workflows.walk.setup import to_visit_date
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
@@ -44,7 +44,7 @@ run_module("fieldcam", run_name="__main__")
 """
 """The app opens on the walk only if a camera seems to be attached."""
 
-View = tuple[events.Captured, events.Analyzed, list[tuple[tuple[int, int], int]]]
+View = tuple[events.Captured, events.Analyzed]
 
 
 def make_views(store: Store) -> dict[int, list[View]]:
@@ -56,21 +56,16 @@ def make_views(store: Store) -> dict[int, list[View]]:
         for view in made_scan(day, spheres := later(spheres), *ORBITS_DEG).views:
             key = store.save(raw_pair(day * 10 + len(own)), visit, view=len(own) + 1).key
             analyzed = store.save_result(key, encoded(view.result), 400.0)
-            places = [(to_pixel(each.center_px), each.id + 1) for each in view.fruitlets]
-            own.append((store.load_capture(key).taken, analyzed, places))
+            own.append((store.load_capture(key).taken, analyzed))
     return views
 
 
 def add_scan(store: Store, visit: EntryId, tag_id: int, views: list[View]) -> None:
-    """Store the entries that a walk of 0.8.0 left for one cluster, which both versions read."""
+    """Store the entries that a walk leaves for one cluster."""
     store.append(events.Moved(visit, tag_id))
-    decisions, numbers = [], list[events.Event]()
-    for taken, analyzed, places in views:
+    for taken, analyzed in views:
         key = store.append(replace_event(taken, visit=visit, tag_expected=tag_id))
         store.append(replace_event(analyzed, capture=key, tag_read=tag_id))
-        decisions.append(legacy.Decided(key, Action.ACCEPT))
-        numbers += (legacy.Numbered(key, at_px, tag_id, number) for at_px, number in places)
-    store.append(*decisions, *numbers)
 
 
 def make_season(data: Path) -> None:
@@ -91,7 +86,7 @@ def make_season(data: Path) -> None:
 def restore_old_format(data: Path) -> None:
     """Let the base open a folder that this version has written. All of its events are old ones."""
     marker = json.loads((data / MARKER_NAME).read_bytes())
-    (data / MARKER_NAME).write_text(json.dumps(marker | {"schema": min(READABLE_FORMATS)}))
+    (data / MARKER_NAME).write_text(json.dumps(marker | {"schema": 3}))
 
 
 def time_until(terminal: Terminal, text: str, started_s: float) -> float:

@@ -18,7 +18,6 @@ from support.walks.stored import save as save_on_visit
 from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam.errors import CalibrationError, StorageError
 from fieldcam.types import Expectation, Settings, StereoPair
-from fieldcam.types.images import REPLAY_SERIALS
 from fieldcam.types.serialization import dump_json
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
@@ -95,7 +94,6 @@ def test_subprocess_gives_the_same_result(tmp_path: Path) -> None:
         (("L", "R"), ("R", "L"), True),
         (("L", "R"), ("L", "other"), True),
         (("L", "R"), ("", ""), False),
-        (("L", "R"), REPLAY_SERIALS, False),
         ((), ("L", "R"), False),
     ],
 )

@@ -206,10 +206,7 @@ def is_out_of_season(day: date, visit_days: Collection[date]) -> bool:
 
 
 def find_measured_tag_size_mm(season: Season | None) -> float | None:
-    """Return a block's tag size if an import still in effect has asked for it, or else None.
-
-    A setting alone proves nothing, because version 0.6.0 stored the size that it printed there.
-    """
+    """Return a block's tag size if an import still in effect has asked for it, or else None."""
     if season is None:
         return None
     taken = (capture.taken for capture in season.captures.values())

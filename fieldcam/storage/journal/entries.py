@@ -24,7 +24,6 @@ from fieldcam.storage.journal.events import (
     check_year,
     list_kinds,
 )
-from fieldcam.storage.journal.legacy import convert_events
 from fieldcam.types import EntryId
 from fieldcam.types.checked_lists import Id
 from fieldcam.types.serialization import dump_json, unpack_array
@@ -174,10 +173,9 @@ def decode_entry(content: bytes) -> Entry:
         decoded = [_decode_event(raw_event) for raw_event in encoded.events]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InvalidEntryError(str(error)) from error
-    known = [event for event in decoded if event is not None]
-    events = tuple(convert_events(known, encoded.block))
+    events = tuple(event for event in decoded if event is not None)
     values = msgspec.structs.asdict(encoded)
-    values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(known))
+    values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(events))
     return Entry(**values)
 
 

@@ -125,7 +125,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
 
 
 class Undone(Event, frozen=True):
-    """An earlier entry was undone. From version 0.9.0 on, that may itself be an undo."""
+    """An earlier entry was undone. That may itself be an undo."""
 
     entry: Id
 
@@ -142,6 +142,8 @@ class DeviceAdded(Event, frozen=True):
     """A device began to write. It is the device's first event."""
 
     host: Text
+    software_version: Line = ""
+    """Empty in a log from before version 0.11.0, which is how `recover` recognizes one."""
 
 
 class DeviceNamed(Event, frozen=True):
@@ -436,7 +438,7 @@ class Captured(VisitEvent, frozen=True):
     pass_id: Count | None = None
     """The ID of its pass on this device, which extra views share. None for a single photo."""
     frame: VideoFrame | None = None
-    """Set for a view of an imported video, except by version 0.5.0."""
+    """Set for a view of an imported video."""
     is_followed: bool = False
     """As in `Expectation`."""
     tag_size_mm: Millimeters | None = None
@@ -610,12 +612,12 @@ class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
     number: Number
     seen_at: PixelRef | None = None
     """One of the `pixels`, unless it was entered on a caliper sheet."""
-    pixels: Pixels | None = None
-    """The detections of the row that was shown, as in `RowEntry`. None before version 0.10.0."""
+    pixels: Pixels = ()
+    """The detections of the row that was shown, as in `RowEntry`."""
     is_new: bool = False
     """As in `RowEntry`."""
     views: tuple[Id, ...] = ()
-    """The usable views of the list that was shown. Empty before version 0.10.0."""
+    """The usable views of the list that was shown."""
 
 
 class RowEvent(FruitletEvent, frozen=True, kw_only=True):
@@ -638,12 +640,10 @@ class Added(RowEvent, frozen=True, kw_only=True):
     """A fruitlet that no view shows was measured with calipers."""
 
     undo = UndoScope.FRUITLETS, "the added fruitlet"
-    diameter_mm: Millimeters | None = None
-    """None for a hidden one, before version 0.10.0."""
+    diameter_mm: Millimeters
 
     def describe(self) -> str:
-        size = "" if self.diameter_mm is None else f", {self.diameter_mm:.2f} mm"
-        return f"fruitlet {self.number} added by hand{size}"
+        return f"fruitlet {self.number} added by hand, {self.diameter_mm:.2f} mm"
 
 
 class Matched(RowEvent, frozen=True, kw_only=True):
@@ -669,8 +669,6 @@ class Missing(RowEvent, frozen=True, kw_only=True):
 
     undo = UndoScope.FRUITLETS, "the answer"
     answer: Answer
-    is_present: bool = False
-    """Whether it was called hidden on a picture, before version 0.10.0."""
 
     def describe(self) -> str:
         return f"fruitlet {self.number} {self.answer}"
@@ -682,7 +680,7 @@ class Calipered(RowEvent, frozen=True, kw_only=True):
     undo = UndoScope.FRUITLETS, "the caliper size"
     diameter_mm: Millimeters
     overrides: bool = False
-    """Whether it replaces the camera's size. Version 0.5.0 took such sizes only as a check."""
+    """Whether it replaces the camera's size."""
 
     def describe(self) -> str:
         return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
@@ -730,8 +728,6 @@ class Analyzed(CaptureEvent, frozen=True):
     software_version: Line
     duration_ms: float
     """The time from saving the capture to having the result."""
-    is_followed: bool = False
-    """As in `Captured`. Version 0.5.0 stored it only here."""
     is_comparison: bool = False
     """Whether the result is used only once it is chosen."""
     replaces: FileName | None = None

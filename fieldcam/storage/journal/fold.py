@@ -23,7 +23,7 @@ from itertools import chain, groupby
 from operator import attrgetter
 
 from fieldcam._util.text import normalize_name
-from fieldcam.storage.journal import events, legacy
+from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Statement
 from fieldcam.storage.journal.events import Event
 from fieldcam.storage.journal.season import (
@@ -334,7 +334,7 @@ def _find_void_entries(
         if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.WITHDRAWN:
             continue
         about: Sequence[EntryId] = ()
-        if isinstance(first, events.PassExcluded | legacy.ListConfirmed):
+        if isinstance(first, events.PassExcluded):
             about = first.captures
         elif isinstance(first, events.ListStored):
             about = first.checked.views
@@ -418,7 +418,7 @@ def _fold_clusters(
         if not (scan_captures or statements):
             continue
         undos = list_undos.get(key, ())
-        scan = _fold_scan(tag_id, day, scan_captures, statements, scans[tag_id], correction, undos)
+        scan = _fold_scan(tag_id, day, scan_captures, statements, correction, undos)
         scans[tag_id] += (scan,)
     return {
         tag_id: _fold_cluster(tag_scans, tuple(view for view in withdrawn if view.tag_id == tag_id))
@@ -470,13 +470,12 @@ def _fold_scan(
     day: date,
     captures: tuple[Capture, ...],
     statements: Statements,
-    earlier: tuple[Scan, ...],
     withdrawn_correction: events.ListStored | events.RowEvent | None,
     list_undos: Undos,
 ) -> Scan:
     """Build a scan, without the statements from before it was started again or called bare.
 
-    `earlier` has the cluster's scans before it, and `withdrawn_correction` is as in `Scan`.
+    `withdrawn_correction` is as in `Scan`.
     """
     standing = {capture.id for capture in captures if not capture.is_discarded}
     restarts = [
@@ -498,17 +497,14 @@ def _fold_scan(
             event.checked.views
         )
         if not (is_retaken or any(restart.has_seen(statement.entry) for restart in restarts)):
-            current.append(_tie_old_statement(statement, captures, earlier))
+            current.append(statement)
     facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
     counts = Facts(tuple(current)).select(events.Counted)
     zero_counts = tuple(count.entry for count in counts if count.event.fruitlets == 0)
-    corrected = frozenset(view.id for view in captures if _has_old_correction(view, facts))
     claims = (conflict.claims[0].event for conflict in facts.conflicts)
     is_contested = any(isinstance(claim, events.ListStored) for claim in claims)
     is_contested |= _is_list_crossed(statements, captures, list_undos)
-    scan = Scan(
-        tag_id, day, captures, facts, zero_counts, corrected, withdrawn_correction, is_contested
-    )
+    scan = Scan(tag_id, day, captures, facts, zero_counts, withdrawn_correction, is_contested)
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(
@@ -545,31 +541,6 @@ def _is_list_crossed(statements: Statements, captures: Iterable[Capture], undos:
         elif capture.taken.retake_of in checked.views:
             steps.append(capture.entry)
     return any(map(author.is_concurrent, steps))
-
-
-def _has_old_correction(capture: Capture, scan_facts: Facts) -> bool:
-    entries = (stated.entry for stated in capture.facts.statements + scan_facts.statements)
-    return any(
-        legacy.is_old_correction(entry.events[0]) and capture.precedes(entry) for entry in entries
-    )
-
-
-def _tie_old_statement(
-    statement: Statement[Event], captures: Iterable[Capture], earlier: Sequence[Scan]
-) -> Statement[Event]:
-    """Give a statement about a fruitlet its pixels, if it is from before version 0.10.0."""
-    event = statement.event
-    if not isinstance(event, events.FruitletEvent) or event.pixels is not None:
-        return statement
-    numbers = []
-    for capture in chain(*(scan.active for scan in earlier), captures):
-        for stored in capture.facts.select(legacy.Numbered):
-            is_valid = stored.event.is_confirmed or not capture.is_discarded
-            is_known = not stored.entry.is_concurrent(statement.entry)
-            if is_valid and is_known and stored.event.tag_id == event.tag_id:
-                numbers.append(stored.event)
-    is_first = all(event.number not in scan.entries for scan in earlier)
-    return Statement(legacy.tie_to_fruit(event, numbers, is_first), statement.entry)
 
 
 @lru_cache(maxsize=CACHED_CAPTURES // 16)

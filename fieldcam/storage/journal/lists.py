@@ -188,7 +188,6 @@ def _build_input(scan: Scan, views: Mapping[EntryId, View]) -> ScanInput:
         tuple(loaded.values()),
         scan.checked,
         disagreement=disagreement,
-        has_old_corrections=not scan.corrected_views.isdisjoint(loaded),
         is_ready=scan.is_ready,
         is_called_bare=scan.called_bare is not None,
         has_counted_fruit=scan.has_counted_fruit,

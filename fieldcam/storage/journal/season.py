@@ -17,7 +17,6 @@ from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Moment, Statement
 from fieldcam.storage.journal.events import Analyzed, Captured, Event
-from fieldcam.storage.journal.legacy import is_old_correction
 from fieldcam.types import (
     TAG_SIZE_MM,
     Answer,
@@ -337,8 +336,6 @@ class Scan:
     facts: Facts = Facts()
     zero_counts: tuple[Entry, ...] = ()
     """The entries in which a person counted no fruit, even if a later count corrects them."""
-    corrected_views: frozenset[EntryId] = frozenset()
-    """The captures whose list a person corrected before version 0.10.0."""
     withdrawn_correction: events.ListStored | events.RowEvent | None = None
     """The last stored list or entry whose views were all withdrawn."""
     is_contested: bool = False
@@ -491,7 +488,7 @@ class Scan:
         return {
             stated.event.number: stated
             for stated in self.facts.select(events.RowEvent)
-            if not (isinstance(stated.event, events.Retracted) or is_old_correction(stated.event))
+            if not isinstance(stated.event, events.Retracted)
         }
 
     @property
@@ -556,7 +553,7 @@ class Scan:
             if isinstance(event, events.Calipered | events.Added):
                 is_present[event.number] = True
             elif isinstance(event, events.Missing):
-                is_present[event.number] = event.is_present
+                is_present[event.number] = False
         return sum(is_present.values())
 
 

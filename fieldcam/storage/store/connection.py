@@ -28,8 +28,8 @@ from fieldcam.errors import (
 
 APPLICATION_ID = 0x66636D31
 """`fcm1` in ASCII: marks a file as fieldcam's."""
-SCHEMA_VERSION = 13
-"""SQLite's `user_version`. Versions up to 0.4.0 used 12 or less."""
+SCHEMA_VERSION = 14
+"""SQLite's `user_version`."""
 _LOG_HEADER_BYTES = 32
 BUSY_TIMEOUT_S = 30.0
 """How long a writer waits for other writers."""
@@ -174,17 +174,23 @@ def _check_version(connection: sqlite3.Connection, path: Path) -> None:
         raise StorageError(
             f"{path} is not a fieldcam database.", "Choose another folder with --data."
         )
+    if version > SCHEMA_VERSION:
+        raise make_version_error(path.parent, None)
     if version and version != SCHEMA_VERSION:
-        raise make_version_error(path.parent, is_newer=version > SCHEMA_VERSION)
+        raise make_version_error(path.parent, "0.10.0" if version == 13 else "0.4.0")
 
 
-def make_version_error(place: Path | str, *, is_newer: bool) -> DatabaseVersionError:
-    """Return the error for a data folder, backup or inbox of another version."""
-    if is_newer:
+def make_version_error(place: Path | str, reader: str | None) -> DatabaseVersionError:
+    """Return the error for a data folder, backup or inbox of another version.
+
+    `reader` is the last version that reads it, or None if it is of a newer version.
+    """
+    if reader is None:
         message = f"{place} was written by a newer version of fieldcam."
         return DatabaseVersionError(message, "Update fieldcam on this machine.")
-    message = f"{place} is in an old format, which only fieldcam 0.4.0 reads."
-    return DatabaseVersionError(message, "Keep it for that version, and choose a new location.")
+    return DatabaseVersionError(
+        f"{place} has an old format, so open it with fieldcam {reader} or choose a new location."
+    )
 
 
 def check_pages(database: Database, *, is_thorough: bool = False) -> None:

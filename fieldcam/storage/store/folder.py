@@ -38,9 +38,8 @@ MARKER_NAME = "fieldcam-data.json"
 DATABASE_NAME = "fieldcam.db"
 """The default name. The marker can specify another."""
 LOG_NAME = "journal.jsonl"
-FOLDER_FORMAT = 3
-READABLE_FORMATS = 2, FOLDER_FORMAT
-"""Format 2 is that of versions 0.5.0 to 0.9.0, which would skip the stored lists of format 3."""
+FOLDER_FORMAT = 4
+_OLD_FORMAT_READERS = {1: "0.4.0", 2: "0.10.0", 3: "0.10.0"}
 SYNC_STATE_FOLDER = "sync"
 LOCK_NAME = "in-use.lock"
 NEEDED_BYTES = 64 << 20
@@ -176,14 +175,6 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
     return DataFolder(path, kind)
 
 
-def upgrade_format(path: Path) -> None:
-    """Mark a data folder as this version's before writing to it, so that older ones refuse it."""
-    marker = _read_marker(path / MARKER_NAME)
-    if marker is not None and marker["schema"] != FOLDER_FORMAT:
-        content = json.dumps(marker | {"schema": FOLDER_FORMAT}).encode() + b"\n"
-        write_durably(path / MARKER_NAME, content)
-
-
 def check_not_in_cloud(path: Path) -> None:
     """Raise StorageError if a path is inside the folder of a known cloud storage service.
 
@@ -232,7 +223,7 @@ def is_remote(path: Path) -> bool:
 def check_not_remote(path: Path) -> None:
     """Raise StorageError for a backup or an inbox, which using it as a data folder would ruin."""
     if any(path.glob("log/*/*.jsonl")) and not is_remote(path):
-        raise make_version_error(path, is_newer=False)
+        raise make_version_error(path, "0.4.0")
     if is_remote(path):
         raise StorageError(
             f"{path} is a backup or a sync folder, not a data folder.",
@@ -300,9 +291,10 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
         raise StorageError(f"Cannot read {marker}: {error}.", _RECREATE_HINT) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
         raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)
-    if (version := content.get("schema")) not in READABLE_FORMATS:
-        is_newer = isinstance(version, int) and version > FOLDER_FORMAT
-        raise make_version_error(marker.parent, is_newer=is_newer)
+    if not isinstance(version := content.get("schema"), int):
+        raise StorageError(f"{marker} does not specify a format.", _RECREATE_HINT)
+    if version != FOLDER_FORMAT:
+        raise make_version_error(marker.parent, _OLD_FORMAT_READERS.get(version))
     return content
 
 

@@ -32,6 +32,7 @@ from fieldcam.storage.store.connection import (
     connect_read_only,
     get_wal_index_path,
     get_wal_path,
+    make_version_error,
 )
 from fieldcam.storage.store.folder import (
     LOG_NAME,
@@ -341,6 +342,8 @@ def _infer_data_kind(path: Path) -> DataKind:
     for signed in filter(None, journal.iter_log(path / LOG_NAME)):
         with suppress(InvalidEntryError):
             for event in signed.verify().events:
+                if isinstance(event, events.DeviceAdded) and not event.software_version:
+                    raise make_version_error(path, "0.10.0")
                 if isinstance(event, events.Captured):
                     return DataKind.SIMULATED if event.exposure.simulated else DataKind.FIELD
     return DataKind.FIELD

@@ -123,14 +123,11 @@ class StoredSeason(Season):
         It has the outlines and the removals of its scan's stored list, unless it `is_unaided`.
         """
         assert capture.result is not None
-        path = self.folder.objects.path
-        own = path(capture.result.file.name)
-        result: Path | FittedView = own
+        path = self.folder.objects.path(capture.result.file.name)
+        result: Path | FittedView = path
         tag_size_mm = self.get_tag_size_mm(capture) or TAG_SIZE_MM
         if capture.taken.is_phone:
-            of_pass = (view.result for view in self.list_analyzed_with(capture))
-            files = tuple(path(result.file.name) for result in of_pass if result)
-            result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
+            result = read_pass_part(path, capture.result.pass_view, tag_size_mm)
         remeasured = tuple(capture.facts.all(events.Remeasured))
         view = _load_view(capture.id, result, remeasured, capture.correction, tag_size_mm)
         if is_unaided or capture.tag_id is None:

@@ -21,6 +21,7 @@ from sqlite_utils import Database
 
 from fieldcam._util import system
 from fieldcam._util.text import escape_surrogates, normalize_name
+from fieldcam._version import __version__
 from fieldcam.errors import InputError, MissingRowsError, StorageError, StorageFullError
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Header, Moment, decode_entry, encode_entry
@@ -45,7 +46,6 @@ from fieldcam.storage.store.folder import (
     find_database,
     open_data_folder,
     open_existing_folder,
-    upgrade_format,
 )
 from fieldcam.storage.store.identity import find_last_pushed, identify, read_own_devices
 from fieldcam.storage.store.journal import Journal, Reconciled, VerifiedEntry
@@ -218,7 +218,6 @@ class Store(StoreReader):
             opened.callback(self.database.close)
             super().__init__(folder, connect_read_only(self.database_path), space)
             opened.callback(self.journal.close)
-            self._with_reserve(lambda: upgrade_format(folder.path))
             self.transact(lambda: None)
             self.identity = self.transact(
                 lambda: identify(folder.path, self.journal.list_devices())
@@ -240,7 +239,8 @@ class Store(StoreReader):
     def _add_device(self) -> None:
         if self.identity.device not in self.journal.list_devices():
             change = self.identity.change
-            self.append(events.DeviceAdded(gethostname()), why=change.value if change else "")
+            added = events.DeviceAdded(gethostname(), __version__)
+            self.append(added, why=change.value if change else "")
 
     def close(self) -> None:
         """Close the database and release the folder. This is idempotent."""
@@ -439,7 +439,6 @@ class Store(StoreReader):
                 stereo=result.settings.stereo,
                 software_version=result.software_version,
                 duration_ms=round(duration_ms, 1),
-                is_followed=result.expectation.is_followed,
                 is_comparison=is_comparison,
                 replaces=before.file.name if before and is_repair else None,
                 correction=correction,

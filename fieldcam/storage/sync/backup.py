@@ -18,8 +18,7 @@ from fieldcam.storage.sync.layout import (
     get_object_path,
     is_intact,
 )
-from fieldcam.storage.sync.logs import InvalidLogError, check_remote_format, parse_log
-from fieldcam.storage.sync.pull import detect_data_kind
+from fieldcam.storage.sync.logs import InvalidLogError, detect_data_kind, parse_log
 from fieldcam.storage.sync.push import push_folder
 from fieldcam.storage.sync.remotes import load_remote_state
 from fieldcam.storage.sync.transport import FolderTransport
@@ -37,6 +36,7 @@ def back_up(store: StoreReader, target: Path) -> Iterator[tuple[int, int]]:
     """
     transport = FolderTransport(target)
     load_remote_state(store.folder.path, str(target), transport)
+    detect_data_kind(transport, str(target))  # This refuses a backup of an earlier version.
     for path in transport.list(LOG_FOLDER):
         if LogName.parse(path) and not is_intact(target / path):
             transport.quarantine(path)
@@ -75,7 +75,6 @@ def verify_backup(target: Path, progress: ProgressWrapper = iter) -> VerifyRepor
     Only the data folder can tell whether the newest logs are missing.
     """
     transport = FolderTransport(target)
-    check_remote_format(transport, str(target))
     found = _read_logs(transport)
     listed = transport.list(OBJECT_FOLDER)
     problems = [
@@ -97,7 +96,7 @@ def _read_logs(transport: FolderTransport) -> _LogContents:
     found = _LogContents()
     replaced = set[str | None]()
     names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
-    kind = detect_data_kind(transport) or DataKind.FIELD
+    kind = detect_data_kind(transport, str(transport.folder)) or DataKind.FIELD
     for name in names:
         try:
             log = parse_log(name, read_untrusted(transport.folder / name.path, LOG), kind)

@@ -5,14 +5,19 @@ Logs are untrusted. Each entry carries its own signature, and is validated befor
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 from hashlib import sha256
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from time import time_ns
 
 import msgspec
 
+from fieldcam._util.limits import LOG, read_untrusted
 from fieldcam._util.text import format_count
+from fieldcam.errors import InputError
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import InvalidEntryError
 from fieldcam.storage.store.connection import make_version_error
@@ -22,9 +27,8 @@ from fieldcam.storage.sync.layout import LOG_FOLDER, OLD_LOG_FOLDER, LogName, Se
 from fieldcam.storage.sync.transport import Transport
 from fieldcam.types import DataKind, EntryId
 
-LOG_FORMAT = 4
-READABLE_FORMATS = 3, LOG_FORMAT
-"""Format 3 is that of versions 0.5.0 to 0.9.0, which would skip the stored lists of format 4."""
+LOG_FORMAT = 5
+MAX_PROBED_LOGS = 5
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
 INCOMPLETE_LOG = "it is incomplete, and will be read again"
 MAX_ENTRIES = 100
@@ -81,10 +85,25 @@ class ParsedLog:
         return "; ".join(f"{format_count(n, 'record')} {why.value}" for why, n in counts)
 
 
-def check_remote_format(transport: Transport, target: str) -> None:
-    """Raise DatabaseVersionError if a remote has only the logs of an earlier version."""
-    if transport.list(OLD_LOG_FOLDER) and not transport.list(LOG_FOLDER):
-        raise make_version_error(target, is_newer=False)
+def detect_data_kind(transport: Transport, target: str) -> DataKind | None:
+    """Return a remote's kind of data, or None if it has no readable log.
+
+    Raises:
+        DatabaseVersionError: If it has only the logs of an earlier version. The message calls it
+            `target`.
+    """
+    names = list(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
+    if not names and transport.list(OLD_LOG_FOLDER):
+        raise make_version_error(target, "0.4.0")
+    names.sort(key=lambda name: name.first)  # Each device's first log comes before the others.
+    headers = []
+    with TemporaryDirectory() as folder:
+        for path in transport.get([name.path for name in names[:MAX_PROBED_LOGS]], Path(folder)):
+            with suppress(InvalidLogError, InputError):
+                headers.append(_parse_header(read_untrusted(Path(folder) / path, LOG)))
+    if headers and all(header.form < LOG_FORMAT for header in headers):
+        raise make_version_error(target, "0.10.0")
+    return next((header.data for header in headers if header.form == LOG_FORMAT), None)
 
 
 def dump_log(data: DataKind, entries: Sequence[VerifiedEntry]) -> LogFile:
@@ -101,17 +120,11 @@ def dump_log(data: DataKind, entries: Sequence[VerifiedEntry]) -> LogFile:
     )
 
 
-def parse_header(content: bytes) -> LogHeader:
-    """Parse a log's header, raising InvalidLogError if it is invalid or of another version."""
+def _parse_header(content: bytes) -> LogHeader:
     try:
-        header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
+        return msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise InvalidLogError("it is not a log file") from error
-    if header.form not in READABLE_FORMATS:
-        raise InvalidLogError(
-            "it was written by another version of fieldcam; update fieldcam on both machines"
-        )
-    return header
 
 
 def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
@@ -119,7 +132,12 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
     if sha256(content).hexdigest() != name.sha256:
         is_complete = content.count(b"\n") >= name.last - name.first + 2
         raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
-    if (header := parse_header(content)).data is not data:
+    header = _parse_header(content)
+    if header.form != LOG_FORMAT:
+        raise InvalidLogError(
+            "it was written by another version of fieldcam; update fieldcam on both machines"
+        )
+    if header.data is not data:
         raise InvalidLogError(
             f"it is {header.data} data, which cannot be mixed with {data} data and needs another"
             " data folder (--data)"

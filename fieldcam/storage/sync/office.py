@@ -31,11 +31,10 @@ from fieldcam.storage.sync.layout import (
     SeqRanges,
     get_object_path,
 )
-from fieldcam.storage.sync.logs import CORRUPT_LOG, INCOMPLETE_LOG, check_remote_format
+from fieldcam.storage.sync.logs import CORRUPT_LOG, INCOMPLETE_LOG, detect_data_kind
 from fieldcam.storage.sync.pull import (
     NOT_ADMITTED,
     PullResult,
-    detect_data_kind,
     find_missing_objects,
     pull_remote,
 )
@@ -98,12 +97,12 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
     """Open the office's data folder, creating it for the inbox's kind of data if necessary."""
     folder = database.parent
     check_not_data_folder(inbox)
-    check_remote_format(inbox, "The inbox")
+    inbox_kind = detect_data_kind(inbox, "The inbox")
     kind = read_data_kind(folder)
     if kind is None:
         if isinstance(inbox, FolderTransport) and folder.resolve() == inbox.folder.resolve():
             raise InputError(f"{folder} is the inbox.", "Give a separate folder as --data.")
-        kind = detect_data_kind(inbox) or DataKind.FIELD
+        kind = inbox_kind or DataKind.FIELD
         open_data_folder(folder, kind, database.name)
     if find_database(folder) != database:
         raise InputError(

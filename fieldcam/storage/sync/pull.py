@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from shutil import rmtree
-from tempfile import TemporaryDirectory
 
 from fieldcam._util import system
 from fieldcam._util.atomic import (
@@ -27,17 +26,16 @@ from fieldcam.storage.store.recovery import FileFault, FileProblem
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.storage.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
-from fieldcam.storage.sync.logs import InvalidLogError, ParsedLog, parse_header, parse_log
+from fieldcam.storage.sync.logs import InvalidLogError, ParsedLog, parse_log
 from fieldcam.storage.sync.state import read_kept_logs, read_retired
 from fieldcam.storage.sync.transport import Transport, get_regular_file_size
-from fieldcam.types import DataKind, EntryId
+from fieldcam.types import EntryId
 
 STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
 """The folder for pulled files until they are verified. It remains afterward."""
 _SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
 LOGS_PER_BATCH = 20
 """The number of logs fetched together."""
-MAX_PROBED_LOGS = 5
 """The number of logs read to detect a remote's kind of data."""
 NOT_ADMITTED = "this device has not been admitted"
 RETIRED = "this device was retired"
@@ -126,16 +124,6 @@ def _open_staging(store: Store) -> Iterator[Path]:
             rmtree(folder / LOG_FOLDER, ignore_errors=True)
     finally:
         lock.close()
-
-
-def detect_data_kind(transport: Transport) -> DataKind | None:
-    """Return a remote's kind of data from its first readable log, or None if it has none."""
-    names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
-    with TemporaryDirectory() as name:
-        for path in transport.get([log.path for log in names[:MAX_PROBED_LOGS]], Path(name)):
-            with suppress(InvalidLogError, InputError):
-                return parse_header(read_untrusted(Path(name) / path, LOG)).data
-    return None
 
 
 def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:

@@ -21,7 +21,7 @@ from fieldcam.storage.sync.layout import (
     SeqRanges,
     get_object_path,
 )
-from fieldcam.storage.sync.logs import LogFile, check_remote_format, iter_unsent_logs
+from fieldcam.storage.sync.logs import LogFile, detect_data_kind, iter_unsent_logs
 from fieldcam.storage.sync.remotes import (
     check_still_connected,
     ensure_remote_id,
@@ -75,8 +75,8 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     devices = store.journal.list_devices()
     state = load_remote_state(data, target, transport)
     listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
-    if not any(path.startswith(LOG_FOLDER) for path in listing):
-        check_remote_format(transport, target)
+    if listing.keys().isdisjoint(state.log_bytes):
+        detect_data_kind(transport, target)  # This refuses a remote of an earlier version.
     # If two machines share a key, a pulled log may have the numbers of unsent entries.
     ambiguous = {*own[-1:], *(key for key, device in devices.items() if device.is_cloned)}
     pulled = (p for p in store.journal.list_ingested_logs() if p.split("/")[1] not in ambiguous)

@@ -52,7 +52,6 @@ AMBIGUITY_NOTES = {
     Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so the scan is not used.",
     Ambiguity.OTHER_CLUSTER: "Its list was marked as another cluster's, so the scan is not used.",
     Ambiguity.AFTER_BARE: "The cluster was called bare, so the scan is not used.",
-    Ambiguity.OLD_CORRECTIONS: "It was corrected before version 0.10.0, so check its list again.",
     Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so the scan is not"
     " used.",
     Ambiguity.MIXED_VIEWS: "A view shows the tag beside other fruitlets.",

@@ -189,8 +189,8 @@ def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
     from fieldcam.storage.store.folder import find_data_path, get_demo_path, read_data_kind
     from fieldcam.storage.store.signing import format_fingerprint
     from fieldcam.storage.store.tables import open_with_tables
-    from fieldcam.storage.sync.logs import check_remote_format
-    from fieldcam.storage.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
+    from fieldcam.storage.sync.logs import detect_data_kind
+    from fieldcam.storage.sync.pull import NOT_ADMITTED, pull_remote
     from fieldcam.storage.sync.push import refresh_remote_state
     from fieldcam.storage.sync.remotes import load_remote_state, open_remote
     from fieldcam.storage.sync.state import read_trusted_offices
@@ -198,8 +198,8 @@ def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
 
     transport = open_remote(target)
     load_remote_state(data, target, transport)
-    check_remote_format(transport, target)
-    kind = read_data_kind(data) or detect_data_kind(transport) or DataKind.FIELD
+    remote_kind = detect_data_kind(transport, target)
+    kind = read_data_kind(data) or remote_kind or DataKind.FIELD
     if kind is DataKind.SIMULATED and data == find_data_path(None):
         raise InputError(
             f"The photos on the remote are simulated, but {data} is for real photos.",

@@ -21,7 +21,6 @@ AMBIGUITIES = {
     Ambiguity.MIXED_VIEWS: "A photo shows the tag elsewhere.",
     Ambiguity.AFTER_BARE: "The cluster was called bare.",
     Ambiguity.OTHER_CLUSTER: "This list was marked as wrong.",
-    Ambiguity.OLD_CORRECTIONS: "Its corrections from before version 0.10.0 are not used.",
 }
 DISAGREEMENTS = {
     Disagreement.CONFLICT: "Two people changed this list differently.",
@@ -57,7 +56,7 @@ def format_reason(listed: FruitletList) -> str:
         return f"{AMBIGUITIES[listed.ambiguity]} Is the ringed fruit its own?"
     if listed.is_link_in_doubt:
         return LINK_QUESTION
-    if listed.disagreements and listed.ambiguity is not Ambiguity.OLD_CORRECTIONS:
+    if listed.disagreements:
         return f"{DISAGREEMENTS[listed.disagreements[0]]} {TAP_HINT}"
     if listed.ambiguity is not None:
         return f"{AMBIGUITIES[listed.ambiguity]} {TAP_HINT}"

@@ -46,7 +46,7 @@ USED_LINK = f"Another browser has already used this link. {NEW_CODE_HINT}"
 OUTDATED = PageContent(
     "#fff", "RELOAD", "fieldcam was updated. Reload this page.", is_outdated=True
 )
-"""All that a page of another version gets. One before 0.10.0 cannot reload itself."""
+"""All that a page of another version gets."""
 COOKIE_LIFETIME_S = 365 * 86_400
 MAX_MESSAGE_BYTES = 1024
 MAX_HEADER_BYTES, MAX_HEADERS = 65_536, 48

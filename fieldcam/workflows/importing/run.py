@@ -678,12 +678,8 @@ class _ImportJob:
             view for stored in self._validator.decisions[new].replaced for view in stored.captures
         ]
         for views in group_by_pass(earlier):
-            taken = views[0].taken
-            if taken.frame is not None:
-                is_same = any(new.overlaps(locate_footage(view)) for view in views)
-            else:  # It is a pair, or from a video of version 0.5.0.
-                is_same = not new.is_filmed or taken.tag_expected == new.tag_id
-            if is_same:
+            is_pair = views[0].taken.frame is None
+            if is_pair or any(new.overlaps(locate_footage(view)) for view in views):
                 replaced += views
         return replaced
 

@@ -13,7 +13,6 @@ from fieldcam.errors import InputError
 from fieldcam.storage.formats.capture_folders import CaptureFile
 from fieldcam.storage.formats.images_raw import read_image_file
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.season import Capture, group_by_pass
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
@@ -27,26 +26,20 @@ def find_imported_captures(
 ) -> dict[Path, list[Capture]]:
     """Return the active captures of each video, and of each pair by its left image's path."""
     by_hash: dict[str, list[Capture]] = {}
-    by_path: dict[str, list[Capture]] = {}
     by_images: dict[tuple[str, ...], list[Capture]] = {}
     for capture in (
         capture for stored in passes if stored.is_imported for capture in stored.captures
     ):
         taken = capture.taken
-        path, time_s = split_source(taken.source or "")
         if taken.frame is not None:
             by_hash.setdefault(taken.frame.sha256, []).append(capture)
-        elif time_s is not None:  # Version 0.5.0 stored no hash of a video.
-            by_path.setdefault(path, []).append(capture)
         else:
             by_images.setdefault((taken.left.name, taken.right.name), []).append(capture)
     imported = {}
     for file in files:
         with suppress(InputError):  # An unreadable file was never imported.
             if isinstance(file, Path):
-                imported[file] = by_hash.get(
-                    hash_video(file), by_path.get(str(file.absolute()), [])
-                )
+                imported[file] = by_hash.get(hash_video(file), [])
             else:
                 images = map(read_image_file, (file.left, file.right))
                 names = tuple(
@@ -110,20 +103,12 @@ def _withdraw_from_visit(
 ) -> Withdrawal:
     before = store.load_season(block)
     ordered = sorted(captures, key=lambda capture: capture.entry.order)
-    for views in group_by_pass(
-        ordered
-    ):  # Each pass has its own entry, so that one can be restored.
+    # Each pass has its own entry, so that one can be imported again.
+    for views in group_by_pass(ordered):
         view_ids = tuple(view.id for view in views)
         store.append(events.PassExcluded(block, view_ids, events.Exclusion.WITHDRAWN))
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)
-    # Version 0.5.0 put an imported tag on the route with an entry of its own.
-    emptied = {capture.tag_id for capture in captures} - after.clusters.keys()
-    for entry in after.entries:
-        match entry.events:
-            case [events.TagAssigned(tag_id=tag_id)] if entry.operator == IMPORT_OPERATOR:
-                if tag_id in emptied:
-                    store.append(events.Undone(entry.id))
     return Withdrawal(after.block.label, day, len(captures), corrections)
 
 

@@ -12,7 +12,7 @@ from support.factories.results import made_fruitlet
 from support.walks.eventful import add_every_kind
 from support.walks.stored import START, StoredWalk, small_store
 
-from fieldcam.storage.journal import events, legacy
+from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import (
     Header,
     InvalidEntryError,
@@ -35,8 +35,7 @@ def test_every_kind_is_sampled_and_survives_the_round_trip(tmp_path: Path) -> No
         add_every_kind(StoredWalk(store))
         stored = list(store.journal.read_range(store.identity.device, 1, 1000))
     kinds = {type(event) for _, entry in stored for event in entry.events}
-    current = {kind for kind in events.list_kinds() if kind.__module__ != legacy.__name__}
-    assert kinds == current, "add the new kind to `add_every_kind`"
+    assert kinds == set(events.list_kinds()), "add the new kind to `add_every_kind`"
     for signed, entry in stored:
         header = Header(**{name: getattr(entry, name) for name in Header.__struct_fields__})
         assert encode_entry(header, entry.events) == bytes(signed.entry)
@@ -55,8 +54,8 @@ def test_unknown_kinds_are_counted_and_unknown_fields_are_ignored() -> None:
         {"kind": "Calipered", "visit": ID, "tag_id": 1, "number": 0, "diameter_mm": 9},
         {"kind": "Calipered", "visit": ID, "tag_id": -1, "number": 1, "diameter_mm": 9},
         {"kind": "Calipered", "visit": "../x", "tag_id": 1, "number": 1, "diameter_mm": 9},
-        {"kind": "Decided", "capture": ID, "action": "maybe"},
-        {"kind": "Decided", "capture": ID},
+        {"kind": "Missing", "visit": ID, "tag_id": 1, "number": 1, "answer": "maybe"},
+        {"kind": "Missing", "visit": ID, "tag_id": 1, "number": 1},
         {"kind": "BlockCreated", "name": ""},
         {"kind": "BlockCreated", "name": "\x1b[2J"},
         {"kind": "VisitStarted", "block": ID, "day": "0001-01-01"},

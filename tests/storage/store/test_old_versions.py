@@ -1,5 +1,7 @@
 """The data folders, backups and inboxes of earlier versions are refused, and left untouched."""
 
+import json
+import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -12,22 +14,26 @@ from support.walks.stored import read_files
 from fieldcam._util.atomic import write_durably
 from fieldcam.errors import DatabaseVersionError, ExitCode
 from fieldcam.storage.store.connection import APPLICATION_ID
-from fieldcam.storage.store.folder import DATABASE_NAME, MARKER_NAME, Objects
+from fieldcam.storage.store.folder import DATABASE_NAME, LOG_NAME, MARKER_NAME, Objects
 from fieldcam.storage.store.recovery import recover
 
-OLD_LOG = f"log/00000000-0000-8000-8000-000000000000/1-9-{'a' * 64}.jsonl"
+LOG_OF_0_10 = Path(__file__).parents[2] / "samples/logs/0.10.0.jsonl"
+REMOTE_LOG = f"00000000-0000-8000-8000-000000000000/1-9-{'a' * 64}.jsonl"
+FOLDER_FORMATS = [("0.4.0", 1, 12), ("0.10.0", 2, 13), ("0.10.0", 3, 13)]
+"""The version that reads a folder, and the formats of its marker and its database."""
+REMOTE_FORMATS = [("0.4.0", "log", 2), ("0.10.0", "journal", 3), ("0.10.0", "journal", 4)]
 
 
-def write_old_folder(folder: Path, has_marker: bool) -> None:
+def write_old_folder(folder: Path, marker_format: int, database_format: int) -> None:
     Objects(folder).save(b"an image", ".pgm")
     with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
         database.execute("CREATE TABLE entry (id)")
         database.execute(f"PRAGMA application_id={APPLICATION_ID}")
-        database.execute("PRAGMA user_version=12")
-    if has_marker:
-        (folder / MARKER_NAME).write_text('{"schema": 1, "kind": "field"}')
+        database.execute(f"PRAGMA user_version={database_format}")
+    (folder / MARKER_NAME).write_text(json.dumps({"schema": marker_format, "kind": "field"}))
 
 
+@pytest.mark.parametrize(("reader", "marker_format", "database_format"), FOLDER_FORMATS)
 @pytest.mark.parametrize(
     "command",
     [
@@ -40,31 +46,48 @@ def write_old_folder(folder: Path, has_marker: bool) -> None:
         "reprocess",
     ],
 )
-def test_old_data_folder_is_refused(tmp_path: Path, capsys: Capture, command: str) -> None:
-    write_old_folder(tmp_path, has_marker=True)
+def test_old_data_folder_is_refused(
+    tmp_path: Path,
+    capsys: Capture,
+    command: str,
+    reader: str,
+    marker_format: int,
+    database_format: int,
+) -> None:
+    write_old_folder(tmp_path, marker_format, database_format)
     before = read_files(tmp_path)
     code, _, err = run(capsys, "--data", tmp_path, *command.split())
-    assert code == ExitCode.STORAGE and "0.4.0" in err and read_files(tmp_path) == before
+    assert code == ExitCode.STORAGE and reader in err and read_files(tmp_path) == before
+    assert err.count("fieldcam: ") == 1
 
 
-def test_old_data_folder_without_marker_is_not_recovered(tmp_path: Path) -> None:
-    write_old_folder(tmp_path, has_marker=False)
+@pytest.mark.parametrize("lost", [[MARKER_NAME], [MARKER_NAME, DATABASE_NAME]])
+def test_damaged_old_data_folder_is_not_recovered(tmp_path: Path, lost: list[str]) -> None:
+    write_old_folder(tmp_path, 3, 13)
+    shutil.copy(LOG_OF_0_10, tmp_path / LOG_NAME)
+    for name in lost:
+        (tmp_path / name).unlink()
     before = read_files(tmp_path)
-    with pytest.raises(DatabaseVersionError):
+    with pytest.raises(DatabaseVersionError, match=r"0\.10\.0"):
         recover(tmp_path)
     assert read_files(tmp_path) == before
 
 
 @pytest.mark.parametrize("command", ["sync", "sync --pull", "backup", "office ingest", "verify"])
 @pytest.mark.parametrize("is_new", [False, True])
-def test_old_remote_is_refused(tmp_path: Path, capsys: Capture, command: str, is_new: bool) -> None:
+@pytest.mark.parametrize("old_format", REMOTE_FORMATS)
+def test_old_remote_is_refused(
+    tmp_path: Path, capsys: Capture, command: str, is_new: bool, old_format: tuple[str, str, int]
+) -> None:
+    reader, log_folder, form = old_format
     remote, data = tmp_path / "remote", tmp_path / "data"
-    write_durably(remote / OLD_LOG, b'{"form": 2}')
+    header = {"form": form, "data": "field", "device": REMOTE_LOG.partition("/")[0]}
+    write_durably(remote / log_folder / REMOTE_LOG, json.dumps(header).encode())
     if not is_new:
         grown_field(data)
     before = read_files(remote)
     code, _, err = run(capsys, "--data", data, *command.split(), remote)
-    assert code == ExitCode.STORAGE and ("0.4.0" in err or "no data folder" in err)
+    assert code == ExitCode.STORAGE and (reader in err or "no data folder" in err)
     assert read_files(remote) == before and data.exists() is not is_new
 
 
@@ -73,6 +96,6 @@ def test_old_demo_folder_is_set_aside(
 ) -> None:
     monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "data"))
     monkeypatch.setattr("fieldcam.ui.demo.headless.write_season", lambda *_: None)
-    write_old_folder(tmp_path / "data-demo-season", has_marker=True)
+    write_old_folder(tmp_path / "data-demo-season", 3, 13)
     assert run(capsys, "demo", "--season", "--headless")[0] == 0
     assert [each.name for each in tmp_path.glob("data*")] == ["data-demo-season-old"]

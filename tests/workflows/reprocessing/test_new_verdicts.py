@@ -15,8 +15,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.season.commands.captures import retake, start_again
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.legacy import Decided
-from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
+from fieldcam.types import Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.workflows.reprocessing.reanalysis import Candidate, activate_results
 
@@ -62,13 +61,8 @@ def list_used(visit: OpenVisit) -> list[bool]:
     return [key in visit.now.load_list(TAG_ID).used for key in visit.now.season.captures]
 
 
-@pytest.mark.parametrize("is_from_0_6_0", [False, True])
-def test_views_count_by_their_new_verdicts(made: StoredWalk, is_from_0_6_0: bool) -> None:
+def test_views_count_by_their_new_verdicts(made: StoredWalk) -> None:
     visit = photograph(made, [BLURRED, SHARP, SHARP, SHARP, SHARP])
-    if is_from_0_6_0:
-        rejected, *accepted = made.season.captures
-        accepting = (Decided(key, Action.ACCEPT) for key in accepted)
-        made.store.append(Decided(rejected, Action.RETAKE), *accepting)
     reprocess(made, [SHARP, SHARP, BLURRED, BLURRED, BLURRED])
     assert list_used(visit) == [True, True, False, False, False]
     assert read_counted(visit)[1][1] == pytest.approx(9.0)

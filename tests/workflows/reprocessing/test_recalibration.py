@@ -25,11 +25,10 @@ from fieldcam.season.commands.checks import Pick, add_outline, remove
 from fieldcam.season.commands.fruitlets import enter_size, mark_king
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import check_records
-from fieldcam.storage.journal import legacy
+from fieldcam.storage.journal.events import Exclusion, PassExcluded
 from fieldcam.storage.store.store import Store
 from fieldcam.tracking.tracks import find_refs
 from fieldcam.types import (
-    Action,
     AnalysisResult,
     Detection,
     EntryId,
@@ -264,7 +263,8 @@ def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> Non
     farm.take()
     farm.scan()
     farm.correct()
-    farm.store.append(legacy.Withdrawn(farm.views[0]))
+    block = farm.visit.now.season.block.id
+    farm.store.append(PassExcluded(block, (farm.views[0],), Exclusion.WITHDRAWN))
     assert set(farm.list_sizes().values()) == set(scaled(1, 2, 3, 4).values())
     assert farm.correct("--undo")["changed"] == 3
     assert set(farm.list_sizes().values()) == set(scaled(1, 2, 3, 4, by=SCALE).values())
@@ -310,7 +310,8 @@ def test_scan_that_the_wrong_calibration_spoiled_is_measured(farm: Farm) -> None
 
 def test_view_that_drifted_counts_again_unless_the_operator_discarded_it(farm: Farm) -> None:
     farm.take(verdict=DRIFT)
-    farm.store.append(legacy.Decided(farm.views[0], Action.RETAKE))
+    block = farm.visit.now.season.block.id
+    farm.store.append(PassExcluded(block, (farm.views[0],), Exclusion.RETAKEN))
     farm.take(verdict=DRIFT)
     farm.take()
     farm.take()
