@@ -322,21 +322,37 @@ class MosaicPicture(Picture):
 
     def present(self, before: Drawn) -> None:
         """Send the mosaic to the terminal, unless Textual must paint it or what replaces it."""
-        x, y, width, _ = self.region
-        if not (self._drawn.lines and width and self.screen.is_active):
+        if self._can_send:
+            self._send(may_drop=isinstance(self.sketch, LiveSketch))
+        else:
             super().present(before)
-            return
-        rows = enumerate(self._drawn.lines, y + 1)
-        text = "".join(f"\x1b[{row};{x + 1}H{line}" for row, line in rows)
-        may_drop = isinstance(self.sketch, LiveSketch)
-        self._was_dropped = not self._owner.write_pixels(f"\x1b7{text}\x1b[0m\x1b8", may_drop)
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Return the mosaic's rows, without the filters for text, which are slow on a photo."""
+        """Return the mosaic's rows, without the filters for text, which are slow on a photo.
+
+        Textual asks for them whenever it updates text on both sides of the picture, and mostly
+        writes none. A live picture is therefore blank here, and is sent again if it was written.
+        """
         if self.mosaic is None or not all(self.size):
             return super().render_lines(crop)
+        if self._can_send and isinstance(self.sketch, LiveSketch) and not self.app.is_headless:
+            self._owner.paint_callbacks[self._send] = self.region
+            return [Strip.blank(crop.width, self.rich_style)] * crop.height
         mosaic = self.mosaic.stretch(*self.size)
         return [mosaic.to_strip(row).crop(crop.x, crop.right) for row in crop.line_range]
+
+    @property
+    def _can_send(self) -> bool:
+        is_current = bool(self._drawn.lines) and self.size == self._cells
+        return is_current and self.region.width > 0 and self.screen.is_active
+
+    def _send(self, may_drop: bool = False) -> None:
+        if not self._can_send:
+            return
+        x, y = self.region.offset
+        rows = enumerate(self._drawn.lines, y + 1)
+        text = "".join(f"\x1b[{row};{x + 1}H{line}" for row, line in rows)
+        self._was_dropped = not self._owner.write_pixels(f"\x1b7{text}\x1b[0m\x1b8", may_drop)
 
 
 def _write_labels(mosaic: Mosaic, rings: Sequence[Ring], crop: Crop) -> list[Placed]:
