@@ -1,6 +1,5 @@
 """The interface between the screens and a walk. Requests return at once, and get messages."""
 
-import math
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
@@ -31,7 +30,7 @@ class Walk(Protocol):
         """Take one photo, as the camera's shutter button does."""
 
     def set_preview(
-        self, is_on: bool, is_automatic: bool = True, max_gap_s: float = math.inf
+        self, is_on: bool, is_automatic: bool = True, interval_s: float | None = None
     ) -> None:
         """Start or stop the live preview, with which the walk follows the camera from tag to tag.
 
@@ -39,8 +38,8 @@ class Walk(Protocol):
             is_on: Whether to take preview frames.
             is_automatic: Whether to take photos automatically once the aim is good. If false, the
                 walk only guides the aim, and the operator presses the shutter.
-            max_gap_s: The longest mean time between the frames that the screen gets, however far
-                the analysis is behind.
+            interval_s: The mean time between the frames that the screen gets. With None, it gets
+                all of them, or fewer while the analysis is behind.
         """
 
     def measure_at(

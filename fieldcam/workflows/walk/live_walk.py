@@ -6,7 +6,6 @@ immediately. Their outcomes go to one listener, which is called from the walk's 
 only forward them.
 """
 
-import math
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -166,10 +165,10 @@ class LiveWalk:
         self._submit(self._press)
 
     def set_preview(
-        self, is_on: bool, is_automatic: bool = True, max_gap_s: float = math.inf
+        self, is_on: bool, is_automatic: bool = True, interval_s: float | None = None
     ) -> None:
         """Start or stop the live preview, as in `Walk.set_preview`."""
-        self._feed.max_gap_s = max_gap_s
+        self._feed.interval_s = interval_s
         self._submit(lambda machine: machine.set_live(is_on, is_automatic))
 
     def measure_at(

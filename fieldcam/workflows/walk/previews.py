@@ -65,10 +65,10 @@ class PreviewFeed:
         self._shown_guide: Guide | None = None
         self._unshown_frames = 0
         """The number of frames since the last that was shown."""
-        self.max_gap_s = math.inf
+        self.interval_s: float | None = None
         """As in `Walk.set_preview`."""
-        self._due_s = math.inf
-        """When that gap requires the next frame."""
+        self._due_s = 0.0
+        """When that interval requires the next frame."""
         self._last_error = ""
         """The last analysis's error message, to recognize a repeat."""
         self._newest: deque[Preview | None] = deque(maxlen=1)
@@ -116,9 +116,9 @@ class PreviewFeed:
     def show(self, frame: Previewed) -> None:
         """Send a frame to the screen, with the time at which it stops being live.
 
-        Also note whether the camera has moved, which keeps up the full frame rate. While the
-        analysis is behind, frames are left out unless they have a new guide, because drawing them
-        would delay the verdict.
+        Also note whether the camera has moved, which keeps up the full frame rate. A frame with a
+        new guide is always sent. Others are sent at the screen's interval if it has one, and
+        otherwise less often while the analysis is behind, because drawing delays the verdict.
         """
         now_s = monotonic()
         motion = frame.cue.seen.motion
@@ -127,11 +127,12 @@ class PreviewFeed:
         if may_have_moved:
             self._moved_s = now_s
         self._unshown_frames += 1
-        stride = min(self._count_waiting_views() + 1, MAX_STRIDE)
-        is_due = self._unshown_frames >= stride or now_s >= self._due_s
-        if is_due or frame.cue.guide is not self._shown_guide:
+        if self.interval_s is None:
+            is_due = self._unshown_frames >= min(self._count_waiting_views() + 1, MAX_STRIDE)
+        elif is_due := now_s >= self._due_s:
             # A frame rarely comes just when one is due, so the next makes up for the delay.
-            self._due_s = max(min(self._due_s, now_s) + self.max_gap_s, now_s)
+            self._due_s = max(self._due_s + self.interval_s, now_s)
+        if is_due or frame.cue.guide is not self._shown_guide:
             self._shown_guide = frame.cue.guide
             self._unshown_frames = 0
             self._notify(replace(frame, expires_s=now_s + LIVE_S))

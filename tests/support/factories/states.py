@@ -1,6 +1,5 @@
 """Synthetic walk states for screen tests, and a stub walk that records commands."""
 
-import math
 from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
@@ -159,7 +158,7 @@ class StubWalk:
         self.asked.append(SHOOT)
 
     def set_preview(
-        self, is_on: bool, is_automatic: bool = True, max_gap_s: float = math.inf
+        self, is_on: bool, is_automatic: bool = True, interval_s: float | None = None
     ) -> None:
         self.preview = ("automatic" if is_automatic else "manual") if is_on else None
 

@@ -270,12 +270,13 @@ def test_frames_and_then_rings_are_left_out_while_the_analysis_is_behind(
 
 
 @pytest.mark.parametrize("frame_s", [0.125, 0.14])
+@pytest.mark.parametrize("waiting", [0, 9])
 def test_screen_gets_its_frame_rate_however_far_the_analysis_is_behind(
-    frame_s: float, monkeypatch: pytest.MonkeyPatch
+    frame_s: float, waiting: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shown: list[Any] = []
-    feed = PreviewFeed(ScriptedPreviews(), shown.append, lambda: 9)
-    feed.max_gap_s = 0.2
+    feed = PreviewFeed(ScriptedPreviews(), shown.append, lambda: waiting)
+    feed.interval_s = 0.2
     times_s = (index * frame_s for index in range(1000))
     monkeypatch.setattr("fieldcam.workflows.walk.previews.monotonic", lambda: next(times_s))
     for _ in range(round(10 / frame_s)):

@@ -37,7 +37,7 @@ from fieldcam.workflows.walk.previews import LIVE_S
 PROBLEM_S = 10.0
 WATCH_EVERY_S = 0.2
 """How often the screen checks that its live picture is current."""
-MAX_MOSAIC_GAP_S = 0.235
+MOSAIC_INTERVAL_S = 0.225
 """A coarse picture must change four times a second to be followed. More would delay the keys."""
 NEED_A_PHOTO = ("retake", "correct_tag")
 
@@ -155,8 +155,8 @@ class WalkScreen(RoutePage, CheckingPage):
         """Start the live preview, and with it the hands-free walk."""
         switches = cast(BaseApp[None], self.app).switches
         is_automatic = Switch.MANUAL_SHUTTER not in switches
-        max_gap_s = math.inf if self.appearance.image_style.has_pixels else MAX_MOSAIC_GAP_S
-        self.walk.set_preview(self._wants_preview, is_automatic, max_gap_s)
+        interval_s = None if self.appearance.image_style.has_pixels else MOSAIC_INTERVAL_S
+        self.walk.set_preview(self._wants_preview, is_automatic, interval_s)
         if self._frame_due_s < math.inf:
             self._start_watchdog()
 
