@@ -239,7 +239,7 @@ def test_hint_mentions_unanalyzed_captures_first() -> None:
     waiting = {on(4): 2}
     for one, hint in (
         (replace(block, unanalyzed=waiting), "fieldcam recover` to analyze them"),
-        (replace(block, undecided=waiting), "Cluster screen"),
+        (replace(block, undecided=waiting), "app's check"),
     ):
         with pytest.raises(InputError) as refused:
             select_interval(one)

@@ -41,12 +41,12 @@ ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
 MENU_KEYS = {
-    **{"v": "cluster", "i": "device", "f9": "sound", "e": "setup"},
+    **{"f6": "visits", "i": "device", "f9": "sound", "e": "setup"},
     **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
     **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
 }
 """The keys by which `AppDriver.press` runs the menu's commands, to keep tests short."""
-SHADOWED_KEYS = {"v", "n", "a"}
+SHADOWED_KEYS = {"n", "a"}
 """The keys of the check that `MENU_KEYS` overrides. Pass `menu_keys={}` to press them."""
 _render_update = Compositor.render_update
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()

@@ -1,12 +1,13 @@
 """The photos on which a list is checked, and the lists of a block that need a check."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 
 from fieldcam.season.commands.checks import ShownList
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
-from fieldcam.season.queries.history import load_last_photo
+from fieldcam.season.queries.history import list_begun_scans, load_last_photo
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types.fruitlet_lists import FruitletList
 
@@ -20,7 +21,23 @@ class ListPhotos:
     """In the order in which they were taken. There is at least one, and each has a result."""
     earlier: DisplayedCapture | None
     """The best view of the last visit that has one."""
+    last_day: date | None
+    """The day of the last earlier list that counts, which may be a caliper sheet."""
     comparison: VisitComparison
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class OpenedCheck:
+    """A list of any visit, and the lists to which a person can go from it."""
+
+    shown: ShownList | None = None
+    """None if the cluster has no visit, or if no cluster was named and no list needs a check."""
+    photos: ListPhotos | None = None
+    """None if the list has no usable photo."""
+    days: Sequence[date] = ()
+    """The days of all of the cluster's visits."""
+    unchecked: Sequence[tuple[int, date]] = ()
+    """As from `list_unchecked`."""
 
 
 def load_list_photos(
@@ -35,18 +52,30 @@ def load_list_photos(
     if not photos:
         return None
     earlier = load_last_photo(season, tag_id, day)
+    last_day = max((on for on in season.load_lists(tag_id).by_day if on < day), default=None)
     comparison = load_comparison(season, tag_id, day, listed)
-    return ListPhotos(ShownList(tag_id, day, listed), photos, earlier, comparison)
+    return ListPhotos(ShownList(tag_id, day, listed), photos, earlier, last_day, comparison)
 
 
-def load_next_check(
-    season: StoredSeason, scan: tuple[int, date] | None
-) -> tuple[ListPhotos | None, list[tuple[int, date]]]:
-    """Return the photos of a tag on a day, and `list_unchecked`, whose first is the default."""
+def load_check(season: StoredSeason, tag_id: int | None, day: date | None) -> OpenedCheck:
+    """Load a cluster's list on a day.
+
+    The default cluster is the first that needs a check. The default day is the cluster's first that
+    needs one, or else its last.
+    """
     unchecked = list_unchecked(season)
-    if (scan := scan or next(iter(unchecked), None)) is None:
-        return None, unchecked
-    return load_list_photos(season, *scan, season.load_list(*scan)), unchecked
+    if tag_id is None:
+        if not unchecked:
+            return OpenedCheck()
+        tag_id, _ = unchecked[0]
+    days = [scan.day for scan in list_begun_scans(season, tag_id)]
+    defaults = *season.load_lists(tag_id).unchecked, *days[-1:]
+    day = day or next(iter(defaults), None)
+    if day is None:
+        return OpenedCheck(unchecked=unchecked)
+    listed = season.load_list(tag_id, day)
+    photos = load_list_photos(season, tag_id, day, listed)
+    return OpenedCheck(ShownList(tag_id, day, listed), photos, days, unchecked)
 
 
 def list_unchecked(season: StoredSeason) -> list[tuple[int, date]]:

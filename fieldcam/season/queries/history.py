@@ -3,22 +3,19 @@
 Sizes and counts are those of the fruitlet lists, so the screens show the data behind the forecast.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.season.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
-from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
 from fieldcam.storage.journal.season import Capture, Correction, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import (
-    ClusterCount,
-    EntryId,
     Presence,
     ScanState,
-    Sighting,
     SizeSource,
     VisitTimes,
 )
@@ -103,129 +100,55 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
 
 @dataclass(frozen=True, slots=True)
 class ClusterHistory:
-    """A cluster's full history and the capture that is displayed."""
+    """A cluster's visits, and what people have changed on them."""
 
-    tag_id: int | None = None
-    """None if the block has no clusters."""
-    tags: tuple[int, ...] = ()
-    """All tags of the block."""
-    days: tuple[tuple[Scan, FruitletList | None], ...] = ()
+    days: tuple[tuple[Scan, FruitletList | None], ...]
     """Each scan that has begun, with its list if its outcome is known."""
-    corrections: tuple[Correction, ...] = ()
-    shown: DisplayedCapture | None = None
-    day: date = date.min
-    """The day of that capture or of a visit without any, or else today."""
-    fruitlets: FruitletList = field(default_factory=FruitletList)
-    """The fruitlet list on that day."""
-    calipers: Mapping[int, Sighting] = field(default_factory=dict)
-    """The caliper sheet of that day, by number."""
-    earlier: DisplayedCapture | None = None
-    """The fullest photo of the visit before that day."""
-    paired_mm: tuple[tuple[float, float], ...] = ()
-    """The camera's and the calipers' diameter of each of the block's fruitlets that has both."""
-    comparison: VisitComparison | None = None
-    """The best views of that day's fruitlets, or None if the day has no view and no size."""
-    count: ClusterCount | None = None
-    """The count of its fruitlets on that day."""
-    is_to_count: bool = False
-    """Whether the app chose it for a count on that day."""
-
-    @property
-    def captures(self) -> tuple[Capture, ...]:
-        """All captures of the cluster in date order."""
-        return tuple(capture for scan, _ in self.days for capture in scan.captures)
-
-    @property
-    def pages(self) -> list[EntryId | date]:
-        """The items to page through: each capture's ID, and the day of each visit without one."""
-        pages: list[EntryId | date] = []
-        for scan, _ in self.days:
-            pages += [capture.id for capture in scan.captures] or [scan.day]
-        return pages
+    corrections: tuple[Correction, ...]
 
 
-def load_history(
-    state: WalkState, requested: int | None, capture: EntryId | date | None
-) -> ClusterHistory:
-    """Load one cluster's visits and captures, including the capture to display.
+@dataclass(frozen=True, slots=True)
+class LastScan:
+    """A cluster on its last visit."""
 
-    `requested` is the tag. The default is the current one, or else the route's last. `capture` is
-    the ID of the capture to display, or a day for its best view. The default is the last day.
-    """
-    season = state.season
-    tags = (*season.route, *(k for k, cluster in season.clusters.items() if cluster.captures))
-    choices = requested, state.tag_id, *season.route[-1:], *tags
-    if (tag_id := next((choice for choice in choices if choice is not None), None)) is None:
-        return ClusterHistory()
-    cluster = season.get_cluster(tag_id)
+    tag_id: int
+    day: date
+    fruitlets: FruitletList
+    shown: DisplayedCapture | None
+    """Its best photo, or else its last one. None if it has none."""
+    comparison: VisitComparison | None
+    """The best views of its fruitlets, or None if it has no view and no size."""
+
+
+def list_begun_scans(season: Season, tag_id: int) -> list[Scan]:
+    """Return a cluster's scans that have a photo or an entry, in date order."""
+    scans = season.get_cluster(tag_id).scans.values()
+    return [scan for scan in scans if scan.captures or scan.caliper_sheet or scan.has_measurements]
+
+
+def load_history(season: StoredSeason, tag_id: int) -> ClusterHistory:
+    """Load a cluster's visits and corrections."""
     lists = season.load_lists(tag_id).by_day
-    scans = [
-        scan
-        for scan in cluster.scans.values()
-        if scan.captures or scan.caliper_sheet or scan.has_measurements
-    ]
-    chosen, day = _choose_photo(season, scans, capture) or (None, state.day)
-    # One command can state the same thing about each of a fruitlet's detections.
-    corrections = {
-        (
-            correction.statement.entry.id,
-            correction.statement.event.describe(),
-            correction.capture,
-        ): correction
-        for correction in season.iter_corrections()
-        if correction.tag_id == tag_id
-    }
-    fruitlet_list = season.load_list(tag_id, day)
-    comparison = load_comparison(season, tag_id, day, fruitlet_list)
-    has_content = comparison.pairs and (fruitlet_list.used or fruitlet_list.count(Presence.SIZED))
-    return ClusterHistory(
-        tag_id,
-        tuple(dict.fromkeys(tags)),
-        tuple((scan, lists.get(scan.day)) for scan in scans),
-        tuple(corrections.values()),
-        None if chosen is None else DisplayedCapture.load(season, chosen),
-        day,
-        fruitlet_list,
-        season.load_sheet(tag_id, day),
-        load_last_photo(season, tag_id, day),
-        tuple(_iter_paired_sizes_mm(season)),
-        comparison if has_content else None,
-        season.get_scan(tag_id, day).count,
-        tag_id in season.choose_clusters_to_count(day),
-    )
+    days = tuple((scan, lists.get(scan.day)) for scan in list_begun_scans(season, tag_id))
+    # One command can state the same thing about each of a loop's photos.
+    corrections = {}
+    for correction in season.iter_corrections():
+        statement = correction.statement
+        if correction.tag_id == tag_id:
+            corrections[statement.entry.id, statement.event.describe()] = correction
+    return ClusterHistory(days, tuple(corrections.values()))
 
 
-def _choose_photo(
-    season: StoredSeason, scans: Sequence[Scan], wanted: EntryId | date | None
-) -> tuple[Capture | None, date] | None:
-    """Return the wanted capture, or the best one of the wanted or else the last scan, with its day.
-
-    A scan without a usable view gives its last capture, and a caliper visit has none.
-    """
-    for scan in scans:
-        for capture in scan.captures:
-            if capture.id == wanted:
-                return capture, scan.day
-    if not scans:
-        return None
-    scan = next((scan for scan in scans if scan.day == wanted), scans[-1])
-    best = find_fullest_photo(season, [season.load_list(scan.tag_id, scan.day)])
-    return best or next(reversed(scan.captures), None), scan.day
-
-
-def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]:
-    for scan in (scan for visit in season.visits.values() for scan in visit.scans):
-        sizes = {
-            n: sighting.diameter_mm
-            for n, sighting in season.load_sheet(scan.tag_id, scan.day).items()
-            if sighting.diameter_mm
-        }
-        fruitlet_list = (
-            season.load_list(scan.tag_id, scan.day) if sizes and scan.views else FruitletList()
-        )
-        for number, size_mm in sizes.items():
-            if (row := fruitlet_list.find(number)) and row.camera_mm:
-                yield row.camera_mm, size_mm
+def load_last_scan(season: StoredSeason, tag_id: int, today: date) -> LastScan:
+    """Load a cluster's last scan that has begun, or else the empty one of `today`."""
+    scans = list_begun_scans(season, tag_id)
+    scan = scans[-1] if scans else season.get_scan(tag_id, today)
+    listed = season.load_list(tag_id, scan.day)
+    capture = find_fullest_photo(season, [listed]) or next(reversed(scan.captures), None)
+    shown = None if capture is None else DisplayedCapture.load(season, capture)
+    comparison = load_comparison(season, tag_id, scan.day, listed)
+    has_content = comparison.pairs and (listed.used or listed.count(Presence.SIZED))
+    return LastScan(tag_id, scan.day, listed, shown, comparison if has_content else None)
 
 
 def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture | None:

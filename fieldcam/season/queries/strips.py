@@ -114,8 +114,6 @@ def render_strips(
 
 def format_remark(row: ListedFruitlet, fruitlet_list: FruitletList) -> str:
     """Say in a word or two why a row of a list has no growth rate, or return ""."""
-    if row.may_be is not None:
-        return f"is it {row.may_be}?"
     if row.diameter_mm is not None:
         if row.is_uncertain:
             return "match?"
@@ -137,7 +135,7 @@ def _build_card(
         shown.insert(0, Tile() if pair.before is None else tiles[pair.before])
     sizes = _format_sizes(pair)
     remark = format_remark(row, comparison.listed)
-    if row.is_uncertain or row.may_be or not row.is_settled:
+    if row.is_uncertain or not row.is_settled:
         fill = ASK_FILL
         color = "warning"
     elif row.diameter_mm is None:

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
         Withdrawal,
     )
 
-DECIDE_HINT = "Keep the scan on the app's Cluster screen (V), or add --accept-confirm."
+DECIDE_HINT = "Confirm the list in the app's check, or add --accept-confirm."
 STATE_LABELS = {
     ScanState.TODO: "still to do",
     ScanState.WAITING: "not analyzed",
@@ -204,7 +204,7 @@ def _import(request: ImportRequest, as_json: bool) -> None:
     lines += _format_scans(report.scans)
     if unchecked := sorted({scan.tag_id for scan in report.scans if scan.listed.needs_check}):
         tags = ", ".join(map(str, unchecked))
-        lines += ["", f"To check (run `fieldcam`, and press C on the Route screen): tag {tags}"]
+        lines += ["", f"To check (run `fieldcam`, and press Tab on the Route screen): tag {tags}"]
     if report.retakes:
         lines += ["", "Film again:", *(f"  {retake.label}" for retake in report.retakes)]
     emit_either(as_json, document, [*lines, "", notice])

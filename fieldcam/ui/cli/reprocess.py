@@ -293,7 +293,7 @@ def _correct(
     lines += _format_change(change)
     if waiting:
         tags = ", ".join(map(str, waiting))
-        lines.append(f"Scans with a warning to accept on the Cluster screen: tags {tags}.")
+        lines.append(f"Scans with a warning to accept in the app's check: tags {tags}.")
     if change.captures:
         visit = f"--block {quote(season.block.label)} --date {plan.day}"
         lines.append(f"`fieldcam reprocess {visit} --undo` reverses this.")

@@ -28,6 +28,7 @@ _KEY_NAMES = {
     "pagedown": "PgDn",
     "question_mark": "?",
     "plus": "+",
+    "equals_sign": "=",
     "number_sign": "#",
     "slash": "/",
     **{name: name.capitalize() for name in ("up", "down", "left", "right", "tab")},

@@ -45,7 +45,6 @@ from fieldcam.ui.tui.palette import MenuProvider, iter_palette_commands
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
-from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.ui.tui.screens.device_screen import DeviceScreen
 from fieldcam.ui.tui.screens.forecast_screen import ForecastScreen
 from fieldcam.ui.tui.screens.help_screen import HelpScreen
@@ -69,8 +68,8 @@ from fieldcam.workflows.walk.setup import WalkSetup
 
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit? You can resume your work the next time you start."
-WALK_ACTIONS = ("route", "calipers", "check", "cluster", "forecast", "device", "restart_analysis")
-PHOTO_ACTIONS = ("check", "cluster", "viewfinder")
+WALK_ACTIONS = ("route", "calipers", "check", "visits", "forecast", "device", "restart_analysis")
+PHOTO_ACTIONS = ("check", "visits", "viewfinder")
 """The actions that need a camera, or else a block that has photos."""
 CAMERA_ACTIONS = (
     *PHOTO_ACTIONS,
@@ -97,7 +96,7 @@ class FieldcamApp(BaseApp[None]):
         Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
         Binding("g", "forecast", "Forecast", tooltip="Forecast: thin again?"),
         Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
-        bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
+        bind_to_menu("Visits", "visits", "Visits: the lists of this cluster"),
         bind_to_menu("Device", "device", "Device: camera and disk"),
         bind_to_menu("Viewfinder", "viewfinder", "Viewfinder: on a phone"),
         bind_to_menu("Pause", "pause", "Pause the walk, or resume it"),
@@ -367,18 +366,21 @@ class FieldcamApp(BaseApp[None]):
         if not isinstance(self.screen, CaliperScreen):
             self.open_page(CaliperScreen)
 
-    def action_cluster(self, tag_id: int | None = None) -> None:
-        """Open the Cluster screen over the current one, on a tag or else on the walk's cluster."""
-        is_open = any(isinstance(screen, ClusterScreen) for screen in self.screen_stack)
-        if self.walk is not None and isinstance(self.screen, Page) and not is_open:
-            self.push_screen(ClusterScreen(self.walk, self.state, tag_id))
+    def action_visits(self) -> None:
+        """Open the Check screen on the walk's cluster."""
+        if self.state is not None:
+            self.action_check(self.state.tag_id)
 
-    def action_check(self, tag_id: int | None = None, day: str = "") -> None:
-        """Open the Check screen over the current one, on any given tag and ISO date."""
+    def action_check(
+        self, tag_id: int | None = None, day: str = "", number: int | None = None
+    ) -> None:
+        """Open the Check screen over the current one, on any given tag, ISO date and fruitlet."""
         is_open = any(isinstance(screen, CheckScreen) for screen in self.screen_stack)
         if self.walk is not None and isinstance(self.screen, Page) and not is_open:
-            scan = None if tag_id is None else (tag_id, date.fromisoformat(day))
-            self.push_screen(CheckScreen(self.walk, self.state, self._refresh_viewfinder, scan))
+            on = date.fromisoformat(day) if day else None
+            self.push_screen(
+                CheckScreen(self.walk, self.state, self._refresh_viewfinder, tag_id, on, number)
+            )
 
     def action_leave_page(self) -> None:
         """Close the Forecast, Route or Calipers screen. Without a camera, that can end the walk."""

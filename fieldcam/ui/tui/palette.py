@@ -16,7 +16,7 @@ APP_COMMANDS = (
     ("Pause or resume", "Take no photos for a while", "pause"),
     ("Calipers", "Walk the route without a camera", "calipers"),
     ("Check lists", "Go through the lists that need a check", "check"),
-    ("Cluster", "Photos, matches and caliper sizes", "cluster"),
+    ("Visits", "The lists of this cluster", "visits"),
     ("Forecast", "Whether to spray again, and why", "forecast"),
     ("Sync", "Copy photos and records to a drive or an office", "sync"),
     ("Report", "Write the block's printable report", "report"),

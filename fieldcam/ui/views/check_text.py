@@ -6,6 +6,7 @@ from enum import StrEnum
 from fieldcam._util.text import format_count
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.checks import format_numbers
+from fieldcam.season.queries.strips import PRESENCE_LABELS
 from fieldcam.types import EntryId, Presence
 from fieldcam.types.fruitlet_lists import (
     Ambiguity,
@@ -45,7 +46,7 @@ class Speed(StrEnum):
 
 def classify_rate(row: ListedFruitlet, cutoff_mm_per_day: float | None) -> Speed | None:
     """Return a fruitlet's speed, or None if it has no certain rate or the block no cutoff."""
-    if row.rate_mm_per_day is None or row.may_be is not None or cutoff_mm_per_day is None:
+    if row.rate_mm_per_day is None or cutoff_mm_per_day is None:
         return None
     return Speed.FAST if row.rate_mm_per_day > cutoff_mm_per_day else Speed.SLOW
 
@@ -62,9 +63,6 @@ def format_reason(listed: FruitletList) -> str:
         return f"{AMBIGUITIES[listed.ambiguity]} {TAP_HINT}"
     if listed.is_empty:
         return "No fruitlet was found. Tap any that you see."
-    for row in listed.fruitlets:
-        if row.may_be is not None:
-            return f"Number {row.number}, sized by hand, may be {row.may_be}. Remove it if so."
     if unsized := [row for row in listed.unsettled if row.is_present]:
         verb = "have" if len(unsized) > 1 else "has"
         return f"{format_numbers(unsized).capitalize()} {verb} no size. {TAP_HINT}"
@@ -96,6 +94,14 @@ def format_missing(row: ListedFruitlet) -> str:
     return f"{row.number}" if row.last_mm is None else f"{row.number} (was {row.last_mm:.1f})"
 
 
+def format_size_before(row: ListedFruitlet) -> str:
+    """Format a fruitlet's size on the last visit, or why it had none."""
+    assert row.before is not None
+    if row.before is Presence.SIZED and row.last_mm is not None:
+        return f"{row.last_mm:.1f}"
+    return PRESENCE_LABELS[row.before]
+
+
 def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
     """Return the label of the button that confirms a list, which names what follows."""
     is_whole = is_at_tree and not listed.is_partial
@@ -121,10 +127,9 @@ def is_plain_confirmation(listed: FruitletList, is_at_tree: bool) -> bool:
 
 def _has_doubt(listed: FruitletList) -> bool:
     """Return whether confirming overrules a doubt, such as a short loop or an import's warning."""
-    has_duplicate = any(row.may_be is not None for row in listed.fruitlets)
     is_left_out = listed.outcome is ScanOutcome.UNKNOWN
     is_disputed = listed.ambiguity is not None or bool(listed.disagreements)
-    return has_duplicate or is_left_out or is_disputed
+    return is_left_out or is_disputed
 
 
 def format_wrong(day: date) -> str:

@@ -29,7 +29,7 @@ from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.season.queries.history import load_history
+from fieldcam.season.queries.history import load_last_scan
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.fold import fold
 from fieldcam.storage.store.captures import get_exposure, save_images
@@ -369,6 +369,5 @@ def test_empty_interrupted_loop_is_never_bare() -> None:
 def test_cluster_is_shown_on_its_best_view() -> None:
     with revisit([Attempt("all"), Attempt("one hidden", "photo")]) as walk:
         state = OpenVisit(walk.store, walk.visit(DAY)).build_state()
-        for wanted in None, state.day:
-            shown = load_history(state, TAG_ID, wanted).shown
-            assert shown is not None and len(shown.numbers) == 6
+        shown = load_last_scan(state.season, TAG_ID, state.day).shown
+        assert shown is not None and len(shown.numbers) == 6

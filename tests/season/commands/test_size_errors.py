@@ -13,9 +13,7 @@ from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
-from fieldcam.season.commands.visit import VisitReader
-from fieldcam.season.queries.history import load_history
-from fieldcam.storage.journal.events import Calipered, Kept
+from fieldcam.storage.journal.events import Kept
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import EntryId
 
@@ -53,15 +51,6 @@ def test_result_keeps_sd_for_screens(walk: StoredWalk) -> None:
         assert (
             select(walk.store, f"SELECT diameter_mm, sd_mm FROM {table} ORDER BY number") == sizes
         )
-
-
-def test_mean_size_is_compared_with_calipers(walk: StoredWalk) -> None:
-    visit = walk.visit()
-    read(walk, visit, [(9.0, 0.11), (8.0, None)])
-    read(walk, visit, [(8.8, 0.09), (7.8, 0.3)], 30)
-    walk.store.append(*(Calipered(visit, 11, number=n, diameter_mm=7.9) for n in (1, 2)))
-    paired_mm = load_history(VisitReader(walk.store, visit).build_state(), 11, None).paired_mm
-    assert [camera_mm for camera_mm, _ in paired_mm] == pytest.approx([8.88, 7.9], abs=0.01)
 
 
 SECOND_VIEW = ((11.8, 0.1), (9.2, 0.1), (9.5, 0.1), (None, None))

@@ -15,7 +15,7 @@ from fieldcam.season.commands.checks import (
 )
 from fieldcam.season.commands.disk_space import estimate_capture_bytes
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.visit import OpenVisit, VisitReader
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.history import ClusterHistory, load_block_days, load_history
 from fieldcam.storage.journal.events import (
     Kept,
@@ -94,11 +94,11 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
         store.append(event, why="so")
     store.append(Skipped(visit, 22), PhotoNoted(other, "Elsewhere."))
     store.append(Undone(store.append(PhotoNoted(capture, "Not this."))))
-    lines = [format_correction(each, {capture: 1}) for each in load_tag(walk, 11).corrections]
+    lines = [format_correction(change) for change in load_tag(walk, 11).corrections]
     assert [re.sub(r"^May 21 09:0\d ", "", each) for each in lines] == [
-        "Ann, photo 1: kept (so)",
-        "Ann, photo 1: tag set to 11 (so)",
-        "Ann, photo 1: note: A leaf. (so)",
+        "Ann: kept (so)",
+        "Ann: tag set to 11 (so)",
+        "Ann: note: A leaf. (so)",
         "Ann: fruitlet 1: king (so)",
         "Ann: skipped (so)",
     ]
@@ -130,7 +130,7 @@ def test_free_space_is_counted_in_captures(
 
 
 def load_tag(walk: StoredWalk, tag_id: int) -> ClusterHistory:
-    return load_history(VisitReader(walk.store, walk.visit()).build_state(), tag_id, None)
+    return load_history(walk.season, tag_id)
 
 
 def test_struck_fruitlet_has_no_size_and_an_added_one_may_have_one(walk: StoredWalk) -> None:
@@ -138,4 +138,4 @@ def test_struck_fruitlet_has_no_size_and_an_added_one_may_have_one(walk: StoredW
     for request in (do(go_to, 11), on(3, remove), one_more(9.5), one_more()):
         apply(OpenVisit(walk.store, walk.visit()), request)
     (day,) = load_block_days(walk.season)
-    assert (day.sizes_mm, load_tag(walk, 11).fruitlets.on_tree) == ((9.5, 10.0, 11.0), 4)
+    assert (day.sizes_mm, walk.season.load_list(11, FIRST_DAY).on_tree) == ((9.5, 10.0, 11.0), 4)

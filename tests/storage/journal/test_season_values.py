@@ -190,8 +190,9 @@ def test_cluster_history(walk: StoredWalk) -> None:
     walk.store.append(KingChosen(second, 11, number=2))
     walk.store.append(PhotoNoted(late, "leaf"))
     walk.store.append(Calipered(first, 12, number=1, diameter_mm=9.0))
-    history = load_history(VisitReader(walk.store, second).build_state(), 11, None)
-    assert [(e.id, e.is_kept) for e in history.captures] == [(early, True), (late, False)]
+    history = load_history(walk.season, 11)
+    captures = [capture for scan, _ in history.days for capture in scan.captures]
+    assert [(e.id, e.is_kept) for e in captures] == [(early, True), (late, False)]
     assert [(e.statement.event.describe(), e.capture, e.day.day) for e in history.corrections] == [
         ("kept", early, 21),
         ("fruitlet 2: king", None, 24),

@@ -258,13 +258,13 @@ def test_withdrawal_counts_on_a_laptop_that_worked_on_the_import(
     assert list(season.visits) == [FIRST]  # Its app has the visit open.
 
 
-def test_route_and_cluster_screens_show_a_withdrawal(command: Command, tmp_path: Path) -> None:
+def test_route_and_check_screens_show_a_withdrawal(command: Command, tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("o")
         assert "✓" not in driven.read("#trees") and "17" in driven.read("#trees")
-        await driven.press("v")
-        assert driven.title == "Cluster" and "9.0" not in driven.text
+        await driven.press("c")
+        assert driven.title == "Check" and "9.0" not in driven.text
 
     folder = write_pairs(tmp_path / "season", TWO_DAYS)
     command.run(folder, "--block", "North")

@@ -111,7 +111,7 @@ def test_console_needs_only_code_page_437(tmp_path: Path) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4), live_frame())
-        for key in ("z", "escape", "v", "o", "i", "question_mark", "escape", "ctrl+p"):
+        for key in ("z", "escape", "f6", "o", "i", "question_mark", "escape", "ctrl+p"):
             await driven.press(key)
             assert not set(driven.text.translate(CONSOLE_TABLE)) - available, key
 

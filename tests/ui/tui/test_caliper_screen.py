@@ -47,7 +47,7 @@ def test_a_fruitlet_has_the_same_number_on_every_screen(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        for keys in ((), ("v",), ("escape", "m")):
+        for keys in ((), ("f6",), ("escape", "m")):
             await driven.press(*keys)
             found = re.findall(r"(?:^| )(\d) (\d+)\.0", driven.read("Table"))
             assert found == list(zip("12345", ("13", "12", "11", "10", "9"), strict=True))

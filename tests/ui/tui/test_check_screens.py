@@ -71,13 +71,13 @@ def test_list_is_corrected_and_confirmed_by_keys(incomplete: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))
         check_golden("walk-check-80x24", driven.text)
-        for keys, present in (("up f7", 6), ("up x", 5), ("y", 5)):
+        for keys, present in (("up a", 6), ("up x", 5), ("y", 5)):
             await driven.press(*keys.split())
             await run_requests(driven, incomplete)
             assert incomplete.state.fruitlets.present == present
         assert driven.read("#headline") == "✓ DONE"
 
-    assert drive(SMALL, script).sound.played == [Tune.QUESTION, Tune.DONE]
+    assert drive(SMALL, script, menu_keys={}).sound.played == [Tune.QUESTION, Tune.DONE]
     assert incomplete.state.fruitlets.count(Presence.FALLEN) == 1
 
 
@@ -238,7 +238,7 @@ def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: R
             driven.app.call_later(presenter.handle_tap, Tap(button.token))
             await driven.settle()
             await run_requests(driven, cluster)
-        assert "May 21" in driven.read("TopBar") and not screen.unchecked
+        assert "May 21" in driven.read("TopBar") and not screen.opened.unchecked
 
     cluster.photograph(cluster.visit, zigzag(), TURNED)
     drive(LARGE, script)

@@ -26,7 +26,7 @@ from fieldcam.workflows.walk.messages import Refused
 
 pytestmark = pytest.mark.integration
 
-NAMES = {"v": "Cluster", "o": "Route", "i": "Device"}
+NAMES = {"o": "Route", "i": "Device"}
 
 
 @pytest.fixture

@@ -29,7 +29,6 @@ from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import DataKind, Setting
 from fieldcam.ui.tui.screens.forecast_screen import BaseForecastScreen
 from fieldcam.ui.tui.widgets.basic import Table
-from fieldcam.ui.tui.widgets.scan import FruitletTable
 
 pytestmark = pytest.mark.integration
 
@@ -208,7 +207,7 @@ def test_listed_cluster_can_be_opened(grown: Grown) -> None:
         listed = driven.app.screen.query_one("#clusters", Table)
         assert not listed.show_horizontal_scrollbar and listed.row_count == 4
         await driven.press("enter")
-        assert driven.title == "Cluster" and f"Tag {listed.get_row_at(1)[0]} " in driven.text
+        assert driven.title == "Check" and f"Tag {listed.get_row_at(1)[0]} " in driven.text
         await driven.press("escape")
         assert driven.title == "Forecast" and listed.cursor_row == 1
 
@@ -267,13 +266,13 @@ def test_crashed_query_is_reported(
 def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("g", "m", "down")
+        await driven.press("g", "equals_sign", "down")
         listed = driven.app.screen.query_one("#clusters", Table)
         assert "Uncertain matches" in driven.text and not listed.show_horizontal_scrollbar
         tag, _, fruitlet, *_ = map(str, listed.get_row_at(1))
         await driven.press("enter")
-        assert f"Tag {tag} " in driven.text and ", 3 of 3" in driven.text
-        assert driven.app.screen.query_one(FruitletTable).picked_number == int(fruitlet)
+        assert f"Tag {tag} " in driven.text and driven.read("#headline") == "? MATCH"
+        assert f"is number {fruitlet}" in driven.read("#sentence")
 
     drive(SMALL, script)
 

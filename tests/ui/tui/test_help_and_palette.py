@@ -15,8 +15,7 @@ from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.palette import MenuProvider
 from fieldcam.ui.tui.screens.base import FullScreen
-from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS
-from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
+from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 
 PLAIN = (
@@ -26,7 +25,7 @@ PLAIN = (
     "Theme: day or night",
     "Discard the last pass",
     "Note on the photo",
-    "Cluster",
+    "Visits",
 )
 
 
@@ -82,7 +81,7 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
     assert bool(exits) is ended
 
 
-@pytest.mark.parametrize("screen", [ClusterScreen, WalkScreen], ids=["Cluster", "Walk"])
+@pytest.mark.parametrize("screen", [CheckScreen, WalkScreen], ids=["Check", "Walk"])
 def test_no_correction_takes_a_general_key(screen: type[FullScreen]) -> None:
     general = {each.key for each in Binding.make_bindings(FieldcamApp.BINDINGS)}
     own = Binding.make_bindings(screen.BINDINGS)

@@ -39,7 +39,6 @@ NOTES = (
 SCREENS = {
     "": "Walk",
     "o": "Route",
-    "v": "Cluster",
     "g": "Forecast",
     "i": "Device",
     "m": "Calipers",
@@ -160,11 +159,11 @@ def test_map_shows_each_direction_that_has_a_view(tmp_path: Path, size: tuple[in
     drive(size, script)
 
 
-@pytest.mark.parametrize(("opened", "size"), [("", (79, 24)), ("v", (80, 23)), ("o", (40, 10))])
+@pytest.mark.parametrize(("opened", "size"), [("", (79, 24)), ("o c", (80, 23)), ("o", (40, 10))])
 def test_small_window_ignores_keys(tmp_path: Path, opened: str, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        await driven.press(*opened)
+        await driven.press(*opened.split())
         screens = list(driven.app.screen_stack)
         await driven.resize(size)
         await driven.pilot.press(*"fhuvVgoz1", "space", "enter", "pageup", "escape", "ctrl+p")

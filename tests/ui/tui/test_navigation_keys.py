@@ -21,7 +21,7 @@ from fieldcam.workflows.walk.messages import Saved
 from fieldcam.workflows.walk.setup import WalkSetup
 
 NO_IMAGES = Appearance(ImageStyle.NONE)
-PATHS = ("", "o", "v", "g", "i", "e")
+PATHS = ("", "o", "f6", "g", "i", "e")
 """The keys that lead from the Walk screen to each screen."""
 
 

@@ -64,12 +64,12 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
         drive(LARGE, script)
 
 
-def test_a_marked_cluster_is_counted_on_the_walk_or_on_its_own_screen(tmp_path: Path) -> None:
+def test_a_marked_cluster_is_counted_on_the_walk_or_in_the_check(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(cluster.state)
         await driven.press("number_sign", "6", "enter", "o")
         assert "11#" in driven.read("#trees")
-        await driven.press("v")
+        await driven.press("c")
         assert "(# to count)" in driven.text
         await driven.press("number_sign", "minus", "enter", "backspace", "5", "enter")
         apply(visit, driven.walk.asked[-1])

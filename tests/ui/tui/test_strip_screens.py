@@ -24,7 +24,6 @@ from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.capabilities import LINK
 from fieldcam.ui.tui.widgets.basic import KeyFooter
 from fieldcam.ui.tui.widgets.pictures import Picture
-from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch
 
 pytestmark = pytest.mark.integration
@@ -142,23 +141,20 @@ def test_strip_is_one_step_from_the_check(done: WalkState, size: tuple[int, int]
     drive(size, script, PIXELS, menu_keys={"d": "theme"})
 
 
-def test_route_and_cluster_screens_show_the_strip(done: WalkState) -> None:
+def test_route_and_check_screens_show_the_strip(done: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
         await driven.press("o")
         assert list(driven.get_drawn("#photo").cards) == NUMBERS
         await driven.press("right")
         assert not driven.get_drawn("#photo").cards
-        await driven.press("left", "v")
+        await driven.press("left", "c")
         await driven.resize(SMALL)
         footer = driven.app.screen.query_one(KeyFooter)
         assert len(str(footer.content)) <= footer.size.width
-        table = driven.app.screen.query_one(FruitletTable)
-        await driven.click_card("#before", 4)
-        assert table.picked_number == 4
-        await driven.press("w")
-        await driven.click_ring("#before", "5")
-        assert table.picked_number == 5
+        await driven.press("v")
+        await driven.click_card("#check-picture", 4)
+        assert driven.read("#headline") == "? NUMBER 4"
 
     drive(LARGE, script, PIXELS)
 
@@ -188,7 +184,7 @@ def test_no_close_up_is_read_on_the_ui_thread(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
-        await driven.press("o", "v")
+        await driven.press("o", "c", "v")
 
     monkeypatch.setattr("fieldcam.season.queries.strips.load_rectified_region", load)
     drive(LARGE, script, PIXELS)

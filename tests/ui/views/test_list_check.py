@@ -19,7 +19,6 @@ from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import Pick, ShownList, add_outline, confirm_list, remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import step
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -40,6 +39,7 @@ from fieldcam.types import (
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
+from fieldcam.ui.views.check.matching import match
 from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.walk.messages import Measured
 
@@ -215,7 +215,7 @@ def test_view_that_was_set_aside_does_not_replace_a_list_that_is_unmatched(
     visit = scan(made, 4, zigzag(), [10])
     listed = visit.now.load_list(TAG)
     for row in listed.fruitlets:
-        apply(visit, on(row.number, match, 0, tag_id=TAG))
+        apply(visit, on(row.number, match, None, tag_id=TAG))
         assert visit.now.load_list(TAG).used == listed.used
 
 
@@ -235,10 +235,8 @@ def test_one_tap_replaces_a_wrong_cluster_but_no_earlier_statement(made: StoredW
     tap_sphere(check, NEIGHBORS[0])
     assert list_ids(check.listed) == {10, 11, 12}
     check.remove(check.listed.numbers[DetectionRef(check.listed.used[0], 12)])
-    number = check.listed.numbers[DetectionRef(check.listed.used[0], 11)]
-    apply(visit, on(number, enter_size, number, 6.0))
     tap_sphere(check, ring()[0])
-    assert list_ids(check.listed) >= {0, 10, 11} and 12 not in list_ids(check.listed)
+    assert list_ids(check.listed) >= {0, 10} and 12 not in list_ids(check.listed)
     tap_sphere(check, NEIGHBORS[2])
     assert 12 in list_ids(check.listed)
 

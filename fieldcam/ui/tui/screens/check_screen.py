@@ -14,11 +14,15 @@ from textual.events import Key
 from fieldcam._util.text import format_count
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
-from fieldcam.season.queries.checks import ListPhotos, load_next_check
+from fieldcam.season.queries.checks import OpenedCheck, load_check
 from fieldcam.season.queries.forecast import estimate_cutoff
+from fieldcam.season.queries.history import ClusterHistory, load_history
+from fieldcam.types import SizeSource
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.terminal.base_app import REPEAT_S
 from fieldcam.ui.terminal.keys import MENU_BINDING, find_action_key
+from fieldcam.ui.tui.dialogs.history import HistoryDialog
+from fieldcam.ui.tui.dialogs.walk import ask_for_count
 from fieldcam.ui.tui.screens.base import Page, format_place
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.ui.tui.widgets.check import CheckPanel
@@ -40,10 +44,11 @@ CHECK_KEYS = {
     Control.ADD: ("a", "Add", "Add the gray ring"),
     Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),
     Control.MEASURE: ("z", "Measure", "Measure a fruit"),
-    Control.BARE: ("0", "Bare", "The cluster is bare"),  # A presentation remote may send B.
+    Control.MATCH: ("equals_sign", "Match", "Match it with the last visit"),
+    Control.BARE: ("f", "Fallen", "The cluster is bare"),
     Control.REOPEN: ("l", "Reopen", "Reopen the list"),
     Control.CLOSE_UPS: ("v", "Close-ups", "Close-ups of both visits"),
-    Control.LARGER: ("plus,equals_sign", "Larger", "Make the circle larger"),
+    Control.LARGER: ("plus", "Larger", "Make the circle larger"),
     Control.SMALLER: ("minus", "Smaller", "Make the circle smaller"),
 }
 CHECK_BINDINGS = [
@@ -117,7 +122,11 @@ class CheckingPage(Page):
         panel = self.query_one(CheckPanel)
         panel.display = view is not None
         if view is not None:
-            panel.show(view, self._find_key, self.cutoff_mm_per_day)
+            panel.show_list(view.listed, self._name_list(), self.cutoff_mm_per_day)
+            panel.show(view, self._find_key)
+
+    def _name_list(self) -> str:
+        return "Fruitlets"
 
     def _find_key(self, control: Control) -> str:
         return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
@@ -200,11 +209,21 @@ class CheckingPage(Page):
         return bool(back)
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:
-        """Pass a click on the check's picture to the check."""
-        view = self.check_view
-        if view is not None and event.capture == view.sketch.shown.id:
-            self._last_press = None, -math.inf
+        """Pass a click on either visit's photo to the check."""
+        if (view := self.check_view) is None:
+            return
+        self._last_press = None, -math.inf
+        if event.capture == view.sketch.shown.id:
             self.run_in_check(partial(self.check.tap, event.point_px))
+        elif view.earlier is not None and event.capture == view.earlier.shown.id:
+            self.run_in_check(partial(self.check.tap_earlier, event.point_px))
+
+    def on_picture_picked(self, event: Picture.Picked) -> None:
+        """Select the match whose ring was clicked on the earlier photo."""
+        view = self.check_view
+        if view and view.candidates and (number := view.listed.numbers.get(event.ref)):
+            self._last_press = None, -math.inf
+            self.run_in_check(partial(self.check.select, number))
 
     def on_picture_card_picked(self, event: Picture.CardPicked) -> None:
         """Select the fruitlet whose close-up was clicked."""
@@ -212,10 +231,10 @@ class CheckingPage(Page):
 
     def on_table_clicked(self, event: Table.Clicked) -> None:
         """Select the fruitlet whose row was clicked."""
-        if self.check_view is not None:
+        if (view := self.check_view) is not None:
             self._last_press = None, -math.inf
-            number = self.check_view.listed.fruitlets[event.row].number
-            self.run_in_check(partial(self.check.select, number))
+            rows = view.listed.fruitlets if view.candidates is None else view.candidates.rows
+            self.run_in_check(partial(self.check.select, rows[event.row].number))
 
 
 def _describe_button(view: CheckView | None) -> Hashable:
@@ -224,18 +243,28 @@ def _describe_button(view: CheckView | None) -> Hashable:
 
 
 class CheckScreen(CheckingPage):
-    """A list of any visit, and then each of the block's lists that needs a check."""
+    """A cluster's list on any visit, and then each of the block's lists that needs a check."""
 
     TITLE = "Check"
     about = (
-        "Click a gray ring to add it, a numbered one to remove or measure it, or a fruit\n"
-        "without a ring. Away from the tree, a confirmation does not say what fell."
+        "Click a gray ring to add it, a numbered one to remove, measure or match it, or a\n"
+        "fruit without a ring. Away from the tree, a confirmation does not say what fell."
     )
     DATA_ACTIONS = frozenset({"control", "undo", "redo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
         Binding("tab", "next_list", "Next list", priority=True, tooltip="Next list to check"),
-        Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
+        Binding(
+            "left_square_bracket",
+            "visit(-1)",
+            "Visit",
+            key_display="[ ]",
+            tooltip="Earlier or later visit",
+        ),
+        Binding("right_square_bracket", "visit(1)", "Later visit", show=False),
+        Binding("t", "history", "Details", show=False, tooltip="Details: visits and changes"),
+        Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
+        Binding("u", "undo", "Undo", show=False, tooltip="Undo the last change here"),
         *CHECK_BINDINGS,
         MENU_BINDING,
     ]
@@ -245,17 +274,26 @@ class CheckScreen(CheckingPage):
         walk: Walk,
         state: WalkState | None,
         on_change: Callable[[], None],
-        scan: tuple[int, date] | None = None,
+        tag_id: int | None = None,
+        day: date | None = None,
+        number: int | None = None,
     ) -> None:
-        """Open on the list of a tag and a day, or else on the first one that needs a check."""
+        """Open on a list, with the defaults of `load_check`, and on the match of any `number`."""
         super().__init__(walk, state, on_change)
-        self.scan = scan
-        self.band = Band(Tone.BUSY, "● WORKING", "Looking for lists to check.")
-        self.unchecked: list[tuple[int, date]] = []
-        self._passed: set[tuple[int, date]] = set()
+        self.tag_id = tag_id
+        self.day = day
+        self._number = number
+        self.band = Band(Tone.BUSY, "● WORKING", "Loading the list.")
+        self.opened = OpenedCheck()
+        self._passed: set[tuple[int | None, date | None]] = set()
         """The lists that were shown, to which Next leads again only after all others."""
         self._is_loaded = False
         self._loading: object = None
+
+    @property
+    def scan(self) -> tuple[int | None, date | None]:
+        """The tag and the day of the list that is shown or being loaded."""
+        return self.tag_id, self.day
 
     def body(self) -> ComposeResult:
         """Yield the band, the check and the status line."""
@@ -269,8 +307,8 @@ class CheckScreen(CheckingPage):
         self.state = state
         if (state.season, self.scan) != self._loading:
             self._loading = state.season, self.scan
-            load = partial(load_next_check, state.season, self.scan)
-            self.load_in_background(load, lambda loaded: self._set_list(*loaded), CHECK_GROUP)
+            load = partial(load_check, state.season, *self.scan)
+            self.load_in_background(load, partial(self._set_list, self.scan), CHECK_GROUP)
         self.redraw()
 
     def show_notice(self, notice: Notice) -> None:
@@ -278,14 +316,19 @@ class CheckScreen(CheckingPage):
         super().show_notice(notice)
         self._report_change()
 
-    def _set_list(self, photos: ListPhotos | None, unchecked: list[tuple[int, date]]) -> None:
+    def _set_list(self, requested: tuple[int | None, date | None], opened: OpenedCheck) -> None:
+        if requested != self.scan or self.state is None:
+            return
         self._is_loaded = True
-        self.unchecked = unchecked
-        if photos is not None:
-            self.scan = photos.shown.tag_id, photos.shown.day
-        if photos is not None and self.state is not None:
-            self.request_cutoff(self.state, photos.shown.day)
-        self.check.show(photos, is_at_tree=False)
+        self.opened = opened
+        if opened.shown is not None:
+            self.tag_id = opened.shown.tag_id
+            self.day = opened.shown.day
+            self.request_cutoff(self.state, self.day)
+        self.check.show(opened.photos, is_at_tree=False)
+        if opened.photos is not None and self._number is not None:
+            self.check.open_match(self._number)
+        self._number = None
         self.redraw()
 
     def redraw(self) -> None:
@@ -295,27 +338,46 @@ class CheckScreen(CheckingPage):
         if self._is_loaded:
             self.band = self._build_band(view)
         self.show_check(view)
+        panel = self.query_one(CheckPanel)
+        panel.set_class(view is None, "-no-photos")
+        if view is None and (shown := self.opened.shown) is not None:
+            panel.display = True
+            panel.show_list(shown.listed, self._name_list(), self.cutoff_mm_per_day)
         self.query_one(BandPanel).show(self.band, "" if view is None else view.tally)
-        tag_id, day = self.scan or (None, state.day)
-        place = format_place(state.route, tag_id) or "Check"
+        place = format_place(state.route, self.tag_id) or "Check"
+        day = self.day or state.day
         self.query_one(TopBar).show(place, state.block, day, state.simulated, state.free_bytes)
         self.refresh_bindings()
         self._report_change()
 
+    def _name_list(self) -> str:
+        """Return the list's title, with its count by eye if it has or needs one."""
+        shown = self.opened.shown
+        assert shown is not None and self.state is not None
+        season = self.state.season
+        if (count := season.get_scan(shown.tag_id, shown.day).count) is not None:
+            return f"Fruitlets ({count.fruitlets} counted)"
+        if shown.listed.used and shown.tag_id in season.choose_clusters_to_count(shown.day):
+            return "Fruitlets (# to count)"
+        return "Fruitlets"
+
     @property
     def remaining(self) -> list[tuple[int, date]]:
         """The other lists that need a check, with those that were passed over at the end."""
-        others = [scan for scan in self.unchecked if scan != self.scan]
+        others = [scan for scan in self.opened.unchecked if scan != self.scan]
         return sorted(others, key=lambda scan: scan in self._passed)
 
     def _build_band(self, view: CheckView | None) -> Band:
         left = "No other list needs a check."
         if self.remaining:
             left = f"{format_count(len(self.remaining), 'more list')} to check. Press Tab."
-        if view is None and self.scan is None:
+        if self.tag_id is None:
             return Band(Tone.GOOD, "✓ ALL DONE", "No list needs a check.")
+        shown = self.opened.shown
+        if view is None and shown is not None and shown.listed.source is SizeSource.CALIPERS:
+            return Band(Tone.PLAIN, "○ CALIPERS", f"This visit's sizes are by hand. {left}")
         if view is None:
-            return Band(Tone.PLAIN, "○ NO PHOTOS", f"This visit has no complete scan. {left}")
+            return Band(Tone.PLAIN, "○ NO PHOTOS", f"This visit has no usable photo. {left}")
         listed = view.listed
         if view.band is not None:
             return view.band
@@ -327,8 +389,12 @@ class CheckScreen(CheckingPage):
         return Band(Tone.GOOD, headline, left)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer the next list only if there is one."""
+        """Offer other lists only if there are any, and the rest only for a list."""
         if action == "next_list" and not self.remaining:
+            return False
+        if action == "visit" and len(self.opened.days) < 2:
+            return False
+        if action in ("history", "count") and self.opened.shown is None:
             return False
         return super().check_action(action, parameters)
 
@@ -339,18 +405,45 @@ class CheckScreen(CheckingPage):
 
     def action_next_list(self) -> None:
         """Show the next list that needs a check. This confirms nothing."""
-        if self.state is not None and self.remaining:
-            self._passed.update(filter(None, [self.scan]))
-            self.scan = self.remaining[0]
-            self.show_notice(Notice(""))
-            self.show(self.state)
+        if self.remaining:
+            self._passed.add(self.scan)
+            self._go_to(*self.remaining[0])
+
+    def action_visit(self, by: int) -> None:
+        """Show the cluster's previous or next visit, if it has one."""
+        days = self.opened.days
+        index = days.index(self.day) + by if self.day in days else len(days) - 1
+        if self.opened.shown is not None and 0 <= index < len(days):
+            self._go_to(self.opened.shown.tag_id, days[index])
+
+    def _go_to(self, tag_id: int, day: date) -> None:
+        assert self.state is not None
+        self.tag_id = tag_id
+        self.day = day
+        self.show_notice(Notice(""))
+        self.show(self.state)
+
+    def action_history(self) -> None:
+        """Show the cluster's visits and changes."""
+
+        def show(history: ClusterHistory) -> None:
+            if self.is_active:
+                self.app.push_screen(HistoryDialog(history))
+
+        if self.state is not None and self.tag_id is not None:
+            self.load_in_background(partial(load_history, self.state.season, self.tag_id), show)
+
+    def action_count(self) -> None:
+        """Ask how many fruitlets were counted in the cluster on this visit."""
+        if (shown := self.opened.shown) is not None:
+            ask_for_count(self.app, self.walk, shown.tag_id, shown.day)
 
     def action_undo(self) -> None:
         """Undo the last change to this cluster."""
-        if self.scan is not None:
-            self.walk.do(undo_in_cluster, self.scan[0])
+        if self.tag_id is not None:
+            self.walk.do(undo_in_cluster, self.tag_id)
 
     def action_redo(self) -> None:
         """Take back the last undo, if it was of this cluster."""
-        if self.scan is not None:
-            self.walk.do(redo, self.scan[0])
+        if self.tag_id is not None:
+            self.walk.do(redo, self.tag_id)

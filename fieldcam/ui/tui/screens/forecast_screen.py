@@ -19,7 +19,6 @@ from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.types import EntryId, parse_fruit_number
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog
 from fieldcam.ui.tui.screens.base import FullScreen, Page
-from fieldcam.ui.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.ui.tui.text import forecast as text
 from fieldcam.ui.tui.text.forecast import list_answers
 from fieldcam.ui.tui.text.setup import Subject
@@ -185,7 +184,7 @@ class ForecastScreen(BaseForecastScreen, Page):
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.leave_page", "Back", tooltip="Back"),
-        Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
+        Binding("equals_sign", "matches", "Match", tooltip="Uncertain matches"),
         Binding("c", "app.check", "Check", tooltip="Go through the lists to check"),
         Binding("p", "app.report", "Report", tooltip="Write the printable report"),
         Binding("enter", "open", "Open", show=False, tooltip="Open the selected cluster"),
@@ -241,7 +240,7 @@ class ForecastScreen(BaseForecastScreen, Page):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer photos and matches only in an app that can show them."""
-        can_show = action not in ("matches", "open") or self.app.check_action("cluster", ())
+        can_show = action not in ("matches", "open") or self.app.check_action("check", ())
         return can_show and super().check_action(action, parameters)
 
     def action_details(self) -> None:
@@ -267,14 +266,14 @@ class ForecastScreen(BaseForecastScreen, Page):
         table.fill(text.MATCH_HEADINGS, map(text.format_match_row, matches))
         table.select(table.cursor_row)
 
-    def action_open(self) -> None:
-        """Open the Cluster screen on the selected cluster or match."""
+    async def action_open(self) -> None:
+        """Open the Check screen on the selected cluster or match."""
         table = self.query_one("#clusters", Table)
         if self._summary is None or not self.has_class("-details") or not table.row_count:
             return
-        page = partial(ClusterScreen, self.walk, self.state)
         if self._lists_matches:
             match = self._summary.uncertain_matches[table.cursor_row]
-            self.app.push_screen(page(match.tag_id, match.day, parse_fruit_number(match.fruitlet)))
+            number = parse_fruit_number(match.fruitlet)
+            await self.run_action(f"app.check({match.tag_id}, '{match.day}', {number})")
         else:
-            self.app.push_screen(page(self._summary.clusters[table.cursor_row].tag_id))
+            await self.run_action(f"app.check({self._summary.clusters[table.cursor_row].tag_id})")

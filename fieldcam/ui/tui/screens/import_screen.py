@@ -50,7 +50,7 @@ COLORS = {
     Outcome.UNUSABLE: "$error",
     Outcome.SKIPPED: "$secondary",
 }
-CHECK_HINT = "On the route, V shows what was measured in a cluster."
+CHECK_HINT = "On the route, C shows what was measured in a cluster."
 WAITING = "Esc stops the import. Choosing the same videos again continues it."
 SETTLING = frozenset({"use", "leave_out", "bare", "redate", "move"})
 MOVING = frozenset({HoldCode.IMPORTED})

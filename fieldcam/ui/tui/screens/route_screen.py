@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
-from datetime import timedelta
+from datetime import date, timedelta
 from functools import partial
 from itertools import groupby
 from statistics import mean
@@ -23,11 +23,10 @@ from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.queries.forecast import estimate_cutoff
-from fieldcam.season.queries.history import BlockDay, ClusterHistory, load_block_days, load_history
+from fieldcam.season.queries.history import BlockDay, LastScan, load_block_days, load_last_scan
 from fieldcam.types import ScanState, Stop
 from fieldcam.ui.terminal.keys import MENU_BINDING
 from fieldcam.ui.tui.screens.base import Page
-from fieldcam.ui.tui.screens.cluster_screen import NO_PHOTO
 from fieldcam.ui.tui.widgets.basic import (
     BandPanel,
     Cell,
@@ -55,8 +54,9 @@ SYMBOLS = {
 RETAKE = "✗", "$error"
 CHECK = "?", "$warning"
 MAX_ROW_HEIGHT = 4
+NO_PHOTO = "This cluster has no photo yet."
 LEGEND = "✓ done  ? check  ● waiting  ○ to do  ✗ retake  - skipped  # count"
-COUNT_TODAY = "To enter a count, select a cluster with # and press V."
+COUNT_TODAY = "To enter a count, select a cluster with #, press C and then press #."
 COUNT_NEXT_TIME = "On the next visit, count the fruitlets of the clusters with #."
 VISIT_HEADINGS = (
     "<visit",
@@ -99,15 +99,15 @@ class RouteScreen(Page):
 
     TITLE = "Route"
     about = (
-        "Select a cluster with the arrow keys. Enter goes there, and V shows its photos.\n"
-        "C leads through the lists that need a check."
+        "Select a cluster with the arrow keys. Enter goes there, and C shows its list.\n"
+        "Tab leads through the lists that need a check."
     )
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,o", "app.leave_page", "Back", tooltip="Back to the walk"),
         Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
-        Binding("v", "photos", "Photos", tooltip="The cluster's photos and matches"),
-        Binding("c", "check", "Check", show=False, tooltip="Go through the lists to check"),
+        Binding("c", "check", "Check", tooltip="Check the cluster's list"),
+        Binding("tab", "next_list", "Next list", show=False, tooltip="Next list to check"),
         Binding("u", "undo", "Undo", tooltip="Undo the last step"),
         Binding("e", "app.set_up", "Setup", tooltip="Setup: block, route, sprays"),
         Binding("i", "app.device", "Device", show=False, tooltip="Device: camera and disk"),
@@ -120,6 +120,8 @@ class RouteScreen(Page):
         self._today: BlockDay | None = None
         self._unchecked = 0
         """The number of lists of all visits that need a check."""
+        self._cutoffs_mm_per_day: dict[date, float | None] = {}
+        """The block's cutoff by day, as far as it has been computed for the current state."""
 
     def body(self) -> ComposeResult:
         """Yield the grid, the selected cluster and the visits."""
@@ -141,6 +143,7 @@ class RouteScreen(Page):
     def show(self, state: WalkState) -> None:
         """Display the route's current state, and load the block's visits."""
         super().show(state)
+        self._cutoffs_mm_per_day = {}
         self.query_one(TopBar).show_progress(state)
         self._fill_grid(state)
         self.load_in_background(
@@ -187,28 +190,32 @@ class RouteScreen(Page):
         return self._tags.get(self.query_one(Grid).cursor_coordinate)
 
     def on_data_table_cell_highlighted(self, event: DataTable.CellHighlighted) -> None:
-        """Load the selected cluster's last visit, if there is room for them."""
+        """Load the selected cluster's last visit, if there is room for it."""
+        cutoffs = self._cutoffs_mm_per_day
 
-        def load(state: WalkState, tag_id: int) -> tuple[ClusterHistory, float | None]:
-            history = load_history(state, tag_id, None)
-            return history, estimate_cutoff(state.season, history.day)
+        def load(state: WalkState, tag_id: int) -> tuple[LastScan, float | None]:
+            scan = load_last_scan(state.season, tag_id, state.day)
+            if scan.day not in cutoffs:
+                cutoffs[scan.day] = estimate_cutoff(state.season, scan.day)
+            return scan, cutoffs[scan.day]
 
         if self.state is not None and self._selected is not None and self.has_class("-wide"):
             task = partial(load, self.state, self._selected)
             self.load_in_background(task, lambda found: self._show_cluster(*found), "cluster")
 
-    def _show_cluster(self, history: ClusterHistory, cutoff_mm_per_day: float | None) -> None:
-        day = history.shown.capture.day if history.shown else None
+    def _show_cluster(self, scan: LastScan, cutoff_mm_per_day: float | None) -> None:
         table = self.query_one(FruitletTable)
-        table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
-        table.show(history.fruitlets, cutoff_mm_per_day=cutoff_mm_per_day)
-        photo = sketch_photo(history.shown, Tone.GOOD)
-        picture, panel = self.query_one(Picture), self.query_one("#photo-panel")
-        if history.comparison is not None and picture.can_show_strip:
-            strip = StripSketch(history.comparison, fallback=photo)
+        day = "" if scan.shown is None else f", {format_day(scan.day)}"
+        table.border_title = f"Tag {scan.tag_id}{day}"
+        table.show(scan.fruitlets, cutoff_mm_per_day)
+        photo = sketch_photo(scan.shown, Tone.GOOD)
+        picture = self.query_one(Picture)
+        panel = self.query_one("#photo-panel")
+        if scan.comparison is not None and picture.can_show_strip:
+            strip = StripSketch(scan.comparison, fallback=photo)
             self.add_class("-strip")
             picture.draw(strip, NO_PHOTO)
-            set_titles(panel, f"Tag {history.tag_id}, {strip.title}", strip.units)
+            set_titles(panel, f"Tag {scan.tag_id}, {strip.title}", strip.units)
         else:
             self.remove_class("-strip")
             picture.draw(photo, NO_PHOTO)
@@ -224,21 +231,19 @@ class RouteScreen(Page):
             self.walk.do(go_to, self._selected)
             self.app.pop_screen()
 
-    async def action_photos(self) -> None:
-        """Open the Cluster screen on the selected cluster."""
-        await self.run_action(f"app.cluster({self._selected})")
-
     async def action_check(self) -> None:
-        """Open the Check screen on the selected cluster if it needs a check, or else the first."""
-        if self._today is not None and self._selected in self._today.unchecked:
-            await self.run_action(f"app.check({self._selected}, '{self._today.day}')")
-        else:
-            await self.run_action("app.check")
+        """Open the Check screen on the selected cluster."""
+        await self.run_action(f"app.check({self._selected})")
+
+    async def action_next_list(self) -> None:
+        """Open the Check screen on the first list that needs a check."""
+        await self.run_action("app.check")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer a check only in a block that has photos."""
-        can_check = action != "check" or self.app.check_action("check", ())
-        return can_check and super().check_action(action, parameters)
+        """Offer the next list only if there is one."""
+        if action == "next_list" and not self._unchecked:
+            return False
+        return super().check_action(action, parameters)
 
     def action_undo(self) -> None:
         """Undo the last step."""
@@ -275,7 +280,7 @@ def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool
     """Return the band that says what is left to do. At the end, it is the Walk screen's."""
     route = state.route
     left = sum(not is_adequate.get(stop.tag_id, stop.state.is_settled) for stop in route.stops)
-    asked = f"{format_count(unchecked, 'list')} to check: press C."
+    asked = f"{format_count(unchecked, 'list')} to check: press Tab."
     if not route.stops:
         return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")
     if left:

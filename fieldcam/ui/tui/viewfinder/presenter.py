@@ -32,7 +32,7 @@ from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import FILLS, Band, Tone
 from fieldcam.ui.views.check.view import Action, CheckView
-from fieldcam.ui.views.check_text import classify_rate
+from fieldcam.ui.views.check_text import classify_rate, format_size_before
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.presets import SKIP_REASONS
 from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, draw_sketch
@@ -256,9 +256,11 @@ class PagePresenter:
         )
         if view.close_ups is not None:
             return content
-        photos = [self._offer_photo(view.sketch, is_tappable=view.circle is None)]
+        check = self.screen.check
+        photos = [self._offer_photo(view.sketch, check.tap if view.circle is None else None)]
         if view.earlier is not None:
-            photos.insert(0, self._offer_photo(view.earlier, is_tappable=False))
+            on_tap = None if view.candidates is None else check.tap_earlier
+            photos.insert(0, self._offer_photo(view.earlier, on_tap))
         steps = PageSteps(self._offer_actions(view.steps, view), view.caption)
         return replace(content, photos=tuple(photos), circle=self._offer_circle(view), steps=steps)
 
@@ -287,16 +289,19 @@ class PagePresenter:
                 buttons.append(self._offer(action.label, run, view.subject))
         return tuple(buttons)
 
-    def _offer_photo(self, sketch: PhotoSketch, is_tappable: bool) -> PagePicture:
+    def _offer_photo(
+        self, sketch: PhotoSketch, on_tap: Callable[[Point], None] | None = None
+    ) -> PagePicture:
+        """Return a photo, whose tapped pixel goes to `on_tap`."""
         name = self._pictures.add(sketch.key, _SketchRenderer(sketch, PHOTO_PX))
         renderer = self._pictures.values[name]
         assert isinstance(renderer, _SketchRenderer)
 
         def tap_photo(tap: Tap) -> None:
-            if tap.at is not None and (point_px := renderer.locate(tap.at)) is not None:
-                self.screen.run_in_check(partial(self.screen.check.tap, point_px))
+            if on_tap and tap.at is not None and (point_px := renderer.locate(tap.at)) is not None:
+                self.screen.run_in_check(partial(on_tap, point_px))
 
-        token = self._commands.add(name, _Command(tap_photo)) if is_tappable else ""
+        token = self._commands.add(name, _Command(tap_photo)) if on_tap else ""
         return PagePicture(name, format_day(sketch.shown.capture.day), token)
 
     def _offer_circle(self, view: CheckView) -> PageCircle | None:
@@ -319,6 +324,8 @@ class PagePresenter:
 
     def _show_rows(self, view: CheckView) -> tuple[PageRow, ...]:
         """Return a check's rows: all sizes, or the close-ups of all or of the selected fruitlet."""
+        if view.candidates is not None:
+            return tuple(self._show_candidate(view, row) for row in view.candidates.rows)
         photos = self.screen.check.photos
         if photos is None or view.circle is not None or view.earlier is not None:
             return ()
@@ -326,16 +333,24 @@ class PagePresenter:
         for row in view.listed.fruitlets:
             if not row.is_listed or view.chosen not in (None, row.number):
                 continue
-            select = partial(
-                self.screen.run_in_check, partial(self.screen.check.select, row.number)
-            )
-            token = self._offer("Select", select, (view.subject, row.number)).token
             speed = classify_rate(row, self.screen.cutoff_mm_per_day) or ""
-            shown = replace(_format_row(row, view.listed), token=token, speed=speed)
+            shown = replace(
+                _format_row(row, view.listed), token=self._offer_row(view, row), speed=speed
+            )
             if view.close_ups is not None or view.chosen is not None:
                 shown = replace(shown, pictures=self._list_close_ups(photos.comparison, row.number))
             rows.append(shown)
         return tuple(rows)
+
+    def _show_candidate(self, view: CheckView, row: ListedFruitlet) -> PageRow:
+        assert view.candidates is not None
+        detail = "selected" if row.number == view.candidates.chosen else view.candidates.title
+        return PageRow(row.number, format_size_before(row), detail, self._offer_row(view, row))
+
+    def _offer_row(self, view: CheckView, row: ListedFruitlet) -> str:
+        """Return the token that selects a row."""
+        select = partial(self.screen.run_in_check, partial(self.screen.check.select, row.number))
+        return self._offer("Select", select, (view.subject, row.number)).token
 
     def _list_close_ups(self, strip: VisitComparison, number: int) -> tuple[PagePicture, ...]:
         """Return a fruitlet on the last visit and today, or nothing if the strip lacks it."""
@@ -361,26 +376,25 @@ class CheckPresenter(PagePresenter):
         return self.screen.scan
 
     def _name_place(self, state: WalkState) -> Sequence[str]:
-        tag_id, day = self.screen.scan or (None, state.day)
-        return *reversed(format_place(state.route, tag_id).split("  ")), format_day(day)
+        place = format_place(state.route, self.screen.tag_id)
+        return *reversed(place.split("  ")), format_day(self.screen.day or state.day)
 
     def _format_progress(self, state: WalkState) -> str:
-        return f"{len(self.screen.unchecked)} to check"
+        return f"{len(self.screen.opened.unchecked)} to check"
 
     def _show_screen(self) -> PageContent:
         screen = self.screen
         view = screen.check_view
         go_on = screen.action_next_list if screen.remaining else None
         next_list = self._offer("Next list", go_on, screen.scan)
-        if view is None or screen.scan is None or screen.state is None:
+        if view is None or screen.tag_id is None or screen.state is None:
             return replace(_show_band(screen.band), main_buttons=(next_list,))
         if view.listed.is_confirmed:
             content = self._show_check(view, screen.band, (), {})
             return replace(content, main_buttons=content.main_buttons or (next_list,))
-        tag_id, _ = screen.scan
-        run_undo = partial(screen.walk.do, undo_in_cluster, tag_id)
+        run_undo = partial(screen.walk.do, undo_in_cluster, screen.tag_id)
         undo = self._offer("Undo", run_undo, screen.state.season)
-        rare = {"Redo": partial(screen.walk.do, redo, tag_id)}
+        rare = {"Redo": partial(screen.walk.do, redo, screen.tag_id)}
         return self._show_check(view, screen.band, (next_list, undo), rare)
 
 
@@ -451,7 +465,7 @@ class WalkPresenter(PagePresenter):
             is_live=view.live is not None,
             gauge=view.gauge,
             directions=view.directions,
-            photos=(self._offer_photo(photo, is_tappable=False),) if photo and is_shown else (),
+            photos=(self._offer_photo(photo),) if photo and is_shown else (),
             rows=tuple(_format_row(row, None) for row in listed.fruitlets if row.is_listed),
             main_buttons=main,
             other_buttons=(*others, self._offer("More", more, (self._get_subject(), *actions))),
@@ -527,7 +541,7 @@ def _format_row(row: ListedFruitlet, listed: FruitletList | None) -> PageRow:
     if listed is None:
         return PageRow(row.number, size, "", "")
     detail = format_remark(row, listed)
-    if row.rate_mm_per_day is not None and row.may_be is None:
+    if row.rate_mm_per_day is not None:
         detail = f"{row.rate_mm_per_day:+.2f}"
     elif not row.is_settled and not row.refs and row.last_mm is not None:
         detail = f"was {row.last_mm:.1f}"

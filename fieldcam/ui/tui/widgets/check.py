@@ -10,13 +10,15 @@ from textual.widgets import Button
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance
-from fieldcam.ui.tui.widgets.basic import BigButton, set_titles, titled
+from fieldcam.ui.tui.widgets.basic import BigButton, Table, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.ui.tui.widgets.strip import StripSketch
 from fieldcam.ui.views.band import FILLS, Tone
-from fieldcam.ui.views.check.view import Action, CheckView, Control
+from fieldcam.ui.views.check.view import Action, Candidates, CheckView, Control
+from fieldcam.ui.views.check_text import format_size_before
 
 MAX_BUTTONS = 10
 KEYLESS_LABELS = Control.LEFT, Control.RIGHT, Control.SMALLER, Control.LARGER
@@ -38,27 +40,33 @@ class CheckPanel(Vertical):
         self._earlier = create_picture(appearance, "check-earlier")
         self._panel = Container(self.picture, id="check-panel")
         self._earlier_panel = Container(self._earlier, id="earlier-panel")
+        self._candidates = Table("candidates")
         self._table = FruitletTable("checked")
         self._buttons = [BigButton() for _ in range(MAX_BUTTONS)]
         self._actions: list[Action] = []
 
     def compose(self) -> ComposeResult:
-        """Yield the last visit's picture, which is mostly hidden, and then the rest."""
+        """Yield the last visit's photo and sizes, which are mostly hidden, and then the rest."""
         with Horizontal(id="check-pictures"):
             yield titled(self._earlier_panel, "")
+            yield titled(self._candidates, "")
             yield titled(self._panel, "")
             yield titled(self._table, "Fruitlets")
         yield Horizontal(*self._buttons, id="check-buttons")
 
-    def show(
-        self, view: CheckView, find_key: Callable[[Control], str], cutoff_mm_per_day: float | None
-    ) -> None:
-        """Display a view. `find_key` returns the name of the key for an action's role."""
-        self._table.show(view.listed, cutoff_mm_per_day=cutoff_mm_per_day)
+    def show_list(self, listed: FruitletList, title: str, cutoff_mm_per_day: float | None) -> None:
+        """Display a list's rows, and judge its rates by the block's cutoff if that is known."""
+        self._table.show(listed, cutoff_mm_per_day)
         legend = "" if cutoff_mm_per_day is None else f"Fast: over {cutoff_mm_per_day:.2f} mm/day"
-        set_titles(self._table, "Fruitlets", legend)
+        set_titles(self._table, title, legend)
+
+    def show(self, view: CheckView, find_key: Callable[[Control], str]) -> None:
+        """Display the rest of a view. `find_key` returns the name of an action's key."""
         self._table.pick(view.chosen)
         self.set_class(view.earlier is not None, "-comparing")
+        self.set_class(view.candidates is not None, "-matching")
+        if view.candidates is not None:
+            self._show_candidates(view.candidates)
         self._earlier.draw(view.earlier)
         if view.earlier is not None:
             set_titles(self._earlier_panel, format_day(view.earlier.shown.capture.day))
@@ -77,6 +85,14 @@ class CheckPanel(Vertical):
                 button.label = label
                 button.refresh(layout=True)  # Otherwise, it keeps the width of its last label.
             button.set_class(action in view.main, "-main")
+
+    def _show_candidates(self, candidates: Candidates) -> None:
+        numbers = [row.number for row in candidates.rows]
+        cells = [(str(row.number), format_size_before(row)) for row in candidates.rows]
+        self._candidates.fill(("<#", "mm"), cells)
+        chosen = candidates.chosen
+        self._candidates.select(None if chosen is None else numbers.index(chosen))
+        set_titles(self._candidates, candidates.title, "↑↓ select")
 
     def _draw(self, view: CheckView) -> None:
         sketch = view.sketch
@@ -97,7 +113,8 @@ class CheckPanel(Vertical):
             set_titles(self._panel, title, "Click, or use the arrow keys")
         else:
             self.picture.draw(sketch)
-            set_titles(self._panel, f"{title}  {view.caption}", "↑↓ select a fruit")
+            hint = "↑↓ select a fruit" if view.candidates is None else ""
+            set_titles(self._panel, f"{title}  {view.caption}", hint)
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
         """Report the action of the button that was clicked."""

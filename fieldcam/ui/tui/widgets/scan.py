@@ -1,6 +1,6 @@
 """A cluster's scan on screen: the picture, the range and the fruitlet list."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
 from typing import TypeVar
@@ -52,38 +52,15 @@ class FruitletTable(Table):
 
     _listed = FruitletList()
     _cutoff_mm_per_day: float | None = None
-    _notes: Mapping[int, str] | None = None
     _picked: int | None = None
     _height = 0
     """The lines that it had when it was last visible."""
 
-    @property
-    def picked(self) -> ListedFruitlet | None:
-        """The row that the operator picked, if any."""
-        return next((row for row in self._listed.fruitlets if row.number == self._picked), None)
-
-    @property
-    def picked_number(self) -> int | None:
-        """That row's number."""
-        return None if self.picked is None else self._picked
-
-    def show(
-        self,
-        listed: FruitletList,
-        notes: Mapping[int, str] | None = None,
-        cutoff_mm_per_day: float | None = None,
-    ) -> None:
-        """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
-        is_same = listed is self._listed and cutoff_mm_per_day == self._cutoff_mm_per_day
-        if is_same and notes is None:  # Each live frame repeats the list.
-            return
-        picked = self.picked
-        if listed.used != self._listed.used:
-            self._picked = None
-        elif picked is not None and picked.refs:  # A match may have changed its number.
-            self._picked = listed.numbers.get(picked.refs[0])
+    def show(self, listed: FruitletList, cutoff_mm_per_day: float | None = None) -> None:
+        """Display a list, and judge its rates by the block's cutoff if that is known."""
+        if listed is self._listed and cutoff_mm_per_day == self._cutoff_mm_per_day:
+            return  # Each live frame repeats the list.
         self._listed = listed
-        self._notes = notes
         self._cutoff_mm_per_day = cutoff_mm_per_day
         self._show_rows()
 
@@ -97,34 +74,21 @@ class FruitletTable(Table):
         rows = [_format_row(row, self._listed, self._cutoff_mm_per_day) for row in fruitlets]
         sized = sum(row.diameter_mm is not None for row in fruitlets)
         spare_lines = self._height - len(rows) - (DIGIT_LINES - 1) * sized
-        is_large = sized > 0 and spare_lines >= 0 and self._notes is None
+        is_large = sized > 0 and spare_lines >= 0
         self.show_header = bool(rows) and not is_large
         self.cell_size = 0, 0
         if is_large:
             has_gaps = spare_lines >= sized
             self.fill(("<", "<", "<"), [row.enlarge(has_gaps) for row in rows])
-        elif self._notes is None:
-            self.fill(("<#", "mm", "<", "mm/day", "<"), [row.list_cells() for row in rows])
         else:
-            noted = []
-            for row, fruitlet in zip(rows, fruitlets, strict=True):
-                number, *cells = row.list_cells()
-                before = f"{fruitlet.last_mm:.1f}" if fruitlet.last_mm else ""
-                note = self._notes.get(fruitlet.number, "")
-                noted.append([number, (before, "$secondary"), *cells, note])
-            self.fill(("<#", "before", "mm", "<", "mm/day", "<", "<"), noted)
+            self.fill(("<#", "mm", "<", "mm/day", "<"), [row.list_cells() for row in rows])
         self.pick(self._picked)
-
-    def choose(self, by: int) -> None:
-        """Move the selection up or down."""
-        if rows := self._listed.fruitlets:
-            index = min(by, 0) if self.picked is None else rows.index(self.picked) + by
-            self.pick(rows[index % len(rows)].number)
 
     def pick(self, number: int | None) -> None:
         """Select the fruitlet with this number, or none."""
         self._picked = number
-        self.select(None if self.picked is None else self._listed.fruitlets.index(self.picked))
+        row = None if number is None else self._listed.find(number)
+        self.select(None if row is None else self._listed.fruitlets.index(row))
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,13 +122,12 @@ class _Row:
 
 
 def _format_row(row: ListedFruitlet, listed: FruitletList, cutoff_mm_per_day: float | None) -> _Row:
-    remark = format_remark(row, listed), "$secondary"
+    needs_attention = row.is_uncertain or not row.is_settled
+    remark = format_remark(row, listed), "$warning" if needs_attention else "$secondary"
     if (speed := classify_rate(row, cutoff_mm_per_day)) is not None:
         remark = SPEEDS[speed]
     elif not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
         remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}", "$secondary"
-    elif row.is_uncertain or row.may_be is not None or not row.is_settled:
-        remark = format_remark(row, listed), "$warning"
     if row.diameter_mm is None:
         return _Row(str(row.number), "", "", "", remark)
     sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
@@ -172,8 +135,7 @@ def _format_row(row: ListedFruitlet, listed: FruitletList, cutoff_mm_per_day: fl
         sd = "hand"
     elif row.is_circled:
         sd = "circle"
-    has_rate = row.rate_mm_per_day is not None and row.may_be is None
-    rate = f"{row.rate_mm_per_day:+.2f}" if has_rate else ""
+    rate = "" if row.rate_mm_per_day is None else f"{row.rate_mm_per_day:+.2f}"
     return _Row(str(row.number), f"{row.diameter_mm:.1f}", sd, rate, remark)
 
 

@@ -17,6 +17,7 @@ from fieldcam.types.results import PointPx
 from fieldcam.ui.views import check_text as text
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.check.browser import PhotoBrowser, Target
+from fieldcam.ui.views.check.matching import Matching, can_match
 from fieldcam.ui.views.check.measuring import HandMeasurement
 from fieldcam.ui.views.check.view import Action, CheckView, Control
 from fieldcam.ui.views.sketch import list_unlisted
@@ -33,8 +34,8 @@ class _Question(StrEnum):
     CLOSE_UPS = "close_ups"
 
 
-_Step = Target | _Question | HandMeasurement
-"""A target is selected, a question is open, or a fruit is being measured."""
+_Step = Target | _Question | HandMeasurement | Matching
+"""A target is selected, a question is open, or a fruit is being measured or matched."""
 
 
 class ListCheck:
@@ -45,6 +46,7 @@ class ListCheck:
         self._is_at_tree = False
         self._browser = PhotoBrowser()
         self._measurement = HandMeasurement(walk, self._browser, self._send)
+        self._matching = Matching(self._browser, self._send)
         self._step: _Step | None = None
 
     @property
@@ -72,7 +74,7 @@ class ListCheck:
         step = self._step
         if self._browser.listed.is_confirmed:
             self._step = _Question.REOPEN
-        elif isinstance(step, HandMeasurement):
+        elif isinstance(step, HandMeasurement | Matching):
             step.tap(point_px)
         elif isinstance(target := self._browser.find_target(point_px), DetectionRef):
             self._send(checks.include, self._browser.shown, target)
@@ -83,10 +85,28 @@ class ListCheck:
         else:
             self._point_at(point_px)
 
+    def tap_earlier(self, point_px: PointPx) -> None:
+        """Act on a tap at a pixel of the earlier visit's photo."""
+        if isinstance(self._step, Matching):
+            self._step.tap_earlier(point_px)
+
+    def open_match(self, number: int) -> None:
+        """Begin to match the fruitlet with a number, or only select it if that is not possible."""
+        listed = self._browser.listed
+        if (row := listed.find(number)) is None:
+            return
+        if can_match(row, listed):
+            self._matching.begin(row)
+            self._step = self._matching
+        else:
+            self._step = number
+
     def select(self, number: int) -> None:
         """Act on a tap on the row of the fruitlet with a number."""
         row = self._browser.listed.find(number)
-        if self._step is _Question.WHICH_HIDDEN and row in self._browser.listed.missing:
+        if isinstance(self._step, Matching):
+            self._step.select(number)
+        elif self._step is _Question.WHICH_HIDDEN and row in self._browser.listed.missing:
             self._send(checks.add_hidden, self._browser.shown, number)
         elif row is not None:
             self._step = None if self._step == number else number
@@ -97,6 +117,8 @@ class ListCheck:
             self._step.move(right, down)
         elif right:
             self._turn(right)
+        elif isinstance(self._step, Matching):
+            self._step.select_next(down)
         else:
             self._select_next(down)
 
@@ -127,7 +149,7 @@ class ListCheck:
     def _turn(self, by: int) -> None:
         """Show another photo, in which only a listed fruitlet can stay selected."""
         self._browser.turn(by)
-        if not isinstance(self._step, int):
+        if not isinstance(self._step, int | Matching):
             self._step = None
 
     def _point_at(self, point_px: PointPx) -> None:
@@ -154,6 +176,8 @@ class ListCheck:
         step = self._step
         photos = self.photos.photos
         chosen = step if isinstance(step, Target) else None
+        if isinstance(step, Matching):
+            chosen = step.number
         turns = (
             Action(Control.LEFT, "◀", partial(self._turn, -1)),
             Action(Control.RIGHT, "▶", partial(self._turn, 1)),
@@ -174,7 +198,7 @@ class ListCheck:
         view = replace(view, others=(back,))
         if isinstance(step, _Question):
             return self._show_question(view, step)
-        if isinstance(step, HandMeasurement):
+        if isinstance(step, HandMeasurement | Matching):
             return step.extend_view(view)
         if isinstance(step, int):
             return self._show_row(view, step)
@@ -204,6 +228,9 @@ class ListCheck:
             rare += bare
         elif listed.present or not self._is_at_tree:
             others += bare
+        uncertain = [row for row in listed.fruitlets if row.is_uncertain and can_match(row, listed)]
+        if uncertain:
+            rare.append(self._offer_match(uncertain[0]))
         center_px, _ = self._browser.window
         point = partial(self._point_at, center_px)
         rare.append(Action(Control.MEASURE, "Point at a fruit", point))
@@ -214,6 +241,9 @@ class ListCheck:
     def _offer_reopen(self) -> Action:
         reopen = partial(self._send, checks.reopen, self._browser.shown)
         return Action(Control.REOPEN, "Reopen", reopen)
+
+    def _offer_match(self, row: ListedFruitlet) -> Action:
+        return Action(Control.MATCH, "Match", partial(self.open_match, row.number))
 
     def _show_link_question(self, view: CheckView) -> CheckView:
         listed = self._browser.listed
@@ -264,7 +294,8 @@ class ListCheck:
         pick = self._browser.pick(row)
         actions = []
         if self._browser.listed.is_confirmed:
-            sentence = "The list is confirmed."
+            sentence = "The list is confirmed. Reopen it to change it."
+            actions.append(self._offer_reopen())
         elif checks.can_remove(row):
             sentence = text.format_choice(row, self._browser.photo.id)
             actions.append(
@@ -272,6 +303,8 @@ class ListCheck:
             )
             if row.refs and not self._browser.photo.capture.taken.is_phone:
                 actions.append(Action(Control.MEASURE, "Measure", partial(self._measure_row, row)))
+            if can_match(row, self._browser.listed):
+                actions.append(self._offer_match(row))
         else:
             sentence = "It was not found. If the picture shows it, tap it there."
             keep = partial(self._send, checks.add_hidden, shown, number)

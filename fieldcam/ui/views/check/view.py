@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.types import Ellipse
-from fieldcam.types.fruitlet_lists import FruitletList
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.views.band import Band
 from fieldcam.ui.views.sketch import PhotoSketch
 
@@ -25,6 +25,7 @@ class Control(StrEnum):
     ADD = "add"
     REMOVE = "remove"
     MEASURE = "measure"
+    MATCH = "match"
     REOPEN = "reopen"
     CLOSE_UPS = "close_ups"
     LEFT = "left"
@@ -46,6 +47,16 @@ class Action:
     """Whether Enter runs it too. Remotes and calipers send Enter, so few actions may."""
 
 
+@dataclass(frozen=True, slots=True)
+class Candidates:
+    """The last visit's fruitlets, among which the operator chooses a match."""
+
+    title: str
+    rows: tuple[ListedFruitlet, ...]
+    chosen: int | None
+    """The number of the selected one."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class CheckView:
     """What a check shows at one moment, whatever the display."""
@@ -61,6 +72,8 @@ class CheckView:
     """The text between the two `steps`."""
     earlier: PhotoSketch | None = None
     """The last visit's picture, if the operator must compare the two."""
+    candidates: Candidates | None = None
+    """The last visit's fruitlets, if they take the place of the list."""
     close_ups: VisitComparison | None = None
     """The close-ups, if they take the place of the picture."""
     chosen: int | None = None
@@ -75,7 +88,7 @@ class CheckView:
 
     def list_buttons(self, limit: int) -> list[Action]:
         """Return the actions that get one of a terminal's buttons. The others have only a key."""
-        shown = Control.REOPEN, Control.CLOSE_UPS
+        shown = Control.REOPEN, Control.CLOSE_UPS, Control.MATCH
         rare = [action for action in self.rare if action.control in shown]
         actions = [*self.main, *self.others, *rare]
         return [*actions[: limit - len(self.steps)], *self.steps]
