@@ -301,7 +301,7 @@ def _load_pair(
             f"{path.name} is {image.shape[1]} x {image.shape[0]}" for path, image in sides.values()
         ]
         raise PairMismatchError(
-            f"{' and '.join(sizes)} pixels.", "Pass the two images of one capture."
+            f"{' and '.join(sizes)} pixels.", "Pass the two images of one photo."
         )
     pair = StereoPair(
         left_image, right_image, find_damaged_sides(sides), is_one_frame=right is None

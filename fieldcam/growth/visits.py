@@ -260,7 +260,7 @@ def _format_pending_hint(block: BlockRecord) -> str:
         )
     if block.undecided:
         return (
-            "Some clusters have scans that do not count yet"
+            "Some clusters have lists that do not count yet"
             f" ({_format_counts(block.undecided)}). Confirm their lists in the app's check."
         )
     return ""

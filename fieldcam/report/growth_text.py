@@ -167,12 +167,12 @@ def format_count_check(check: CountCheck) -> str:
         wanted = f"at least {MIN_CHECKED_CLUSTERS} of the {CLUSTERS_TO_COUNT} clusters"
         so_far = f" ({check.clusters} so far)" if check.clusters else ""
         return (
-            "The scans' misses are unchecked. To check them, count the fruitlets of"
+            "The lists' misses are unchecked. To check them, count the fruitlets of"
             f" {wanted} that Route marks with #{so_far}"
         )
     counted = (
         f"Counts by eye found {format_count(check.counted, 'fruitlet')} in {check.clusters}"
-        f" clusters, and the scans listed {check.listed}"
+        f" clusters, and the camera listed {check.listed}"
     )
     if not check.is_different:
         return f"{counted}, which is within chance"
@@ -222,7 +222,7 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
         return
     listed = f"Listed on {forecast.end}: {format_count(tally.listed, 'fruitlet')} on the tree"
     if tally.not_seen:
-        listed += f", without {tally.not_seen} that the scans did not find again"
+        listed += f", without {tally.not_seen} that the camera did not find again"
     yield listed
     yield f"With a rate: {tally.rated}, of which {tally.setting} will set"
     for group in tally.unrated:
@@ -281,7 +281,7 @@ def _explain_clusters(forecast: Forecast, unscanned: int) -> str:
     weights = list(forecast.cluster_weights.values())
     scanned = weights.count(1.0)
     bare = len(weights) - scanned - unscanned
-    text = f"Clusters: {scanned} scanned, and {unscanned} left out because they were not"
+    text = f"Clusters: {scanned} measured, and {unscanned} left out because they were not"
     if not bare:
         return text
     fraction = f"{scanned}/{scanned + unscanned}"
@@ -412,8 +412,8 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
     )
     if forecast.tally is not None:
         yield (
-            "Only the fruitlets that the scans listed on the later visit count as on the tree."
-            " Clusters that it did not scan are left out. Counts by eye only check the lists. If"
+            "Only the fruitlets that the camera listed on the later visit count as on the tree."
+            " Clusters that it did not measure are left out. Counts by eye only check the lists. If"
             " they differ, the interval allows that none of the difference sets, and that it sets"
             " like the rest."
         )

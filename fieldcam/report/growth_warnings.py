@@ -56,16 +56,16 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Run `fieldcam reprocess`.",
     ),
     Code.UNDECIDED_CAPTURES: (
-        "The scans of {clusters} were interrupted or have a warning ({items}).",
-        "Keep or retake them.",
+        "The loops of {clusters} were interrupted or have a warning ({items}).",
+        "Check their lists, or retake them.",
     ),
     Code.UNANSWERED_QUESTIONS: (
         "Tag {items} has a list that needs a check.",
-        "Correct it on its picture, and confirm it.",
+        "Correct it on its photo, and confirm it.",
     ),
     Code.EMPTY_SCANS: (
         "Tag {items} showed no fruit, or perhaps another cluster's.",
-        "Say whether it is bare, or scan it again.",
+        "Say whether it is bare, or circle it again.",
     ),
     Code.REJECTED_FIRST_LIST: (
         "Tag {items} is left out, because its first list was marked as wrong.",
@@ -201,8 +201,8 @@ QUESTIONS = {
         "Unusual bloom counts or trunks", "Are the unusual bloom counts or trunk sizes right?"
     ),
     Question.EMPTY_SCANS: QuestionText(
-        "Empty or ambiguous scans ({clusters})",
-        "Are the clusters with empty or ambiguous scans bare?",
+        "Empty or ambiguous lists ({clusters})",
+        "Are the clusters with empty or ambiguous lists bare?",
     ),
     Question.DIFFERENCE: QuestionText(
         "Missed or false, by the counts ({fruitlets})",
@@ -227,7 +227,7 @@ ANSWERS = {
     Assumption.REFERENCE_GROWING: "most fruitlets have stopped, so only the growing ones count",
     Assumption.ODD_TREES_KEEP: "they are right",
     Assumption.ODD_TREES_MEDIAN: "they are mistyped",
-    Assumption.EMPTY_SCANS_FAILED: "the scans failed",
+    Assumption.EMPTY_SCANS_FAILED: "the loops failed",
     Assumption.EMPTY_SCANS_BARE: "the clusters are bare",
     Assumption.DIFFERENCE_NONE: "none of them sets",
     Assumption.DIFFERENCE_AVERAGE: "they set like the rest",

@@ -176,7 +176,7 @@ MISPAIRED = retake(
     ReasonCode.MISPAIRED, "The left and right images are out of sync. Retake the photo."
 )
 WRONG_CALIBRATION_TEXT = (
-    "The two views do not fit the calibration. Use this camera's own file, or recalibrate."
+    "The two images do not fit the calibration. Use this camera's own file, or recalibrate."
 )
 
 

@@ -366,7 +366,7 @@ def _explain_dask_error(error: BaseException) -> FieldcamError:
         )
     if isinstance(error, KilledWorker):
         return AnalysisError(
-            "The capture crashed every worker that tried it, or took longer than"
+            "The photo crashed every worker that tried it, or took longer than"
             f" {PAIR_TIMEOUT_S:g} s."
         )
-    return AnalysisError(f"The cluster could not analyze the capture: {type(error).__name__}.")
+    return AnalysisError(f"The cluster could not analyze the photo: {type(error).__name__}.")

@@ -169,7 +169,7 @@ def test_cluster_receives_all_analysis_inputs(tmp_path: Path, pipeline: FakePipe
         with pytest.raises(RemoteUnreachableError, match="The connection to the cluster was lost"):
             pool.outcome(given_up)
         pairs[0].left.unlink()
-        with pytest.raises(StorageError, match="Cannot read capture"):
+        with pytest.raises(StorageError, match="Cannot read photo"):
             pool.submit(pairs[0], EXPECTED)
     assert there == here
     for read, sent in zip(pipeline.asked[:2], pipeline.asked[2:4], strict=True):

@@ -219,7 +219,7 @@ def check_lists(
 
 def _iter_notes(season: StoredSeason) -> Iterator[str]:
     if season.is_simulated:
-        yield "The captures are simulated."
+        yield "The photos are simulated."
     if any(capture.taken.is_phone for capture in season.captures.values()):
         yield PHONE_NOTICE
     used = (capture.calibration for capture in season.captures.values())

@@ -104,7 +104,7 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
     """Find all captures in a folder. Unexpected files are reported, not rejected."""
     if not folder.is_dir():
         raise InputError(
-            f"The folder {folder} does not exist.", "Specify the folder that contains the captures."
+            f"The folder {folder} does not exist.", "Specify the folder that contains the photos."
         )
     try:
         found = list(_read_members(folder))
@@ -114,7 +114,7 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
     problems = sorted(item for item in found if isinstance(item, FolderProblem))
     if not captures:
         raise InputError(
-            f"{folder} contains no captures.",
+            f"{folder} contains no photos.",
             "Expected <YYYY-MM-DD>/<tag>_<n>_left.png and _right.png.",
         )
     return CaptureFolder(tuple(captures), tuple(problems))
@@ -146,7 +146,7 @@ def pair_images(
     for shared, side, path in images:
         first = by_key.setdefault(shared, {}).setdefault(side, path)
         if first is not path:
-            text = f"{path.name} and {first.name} are images of the same view."
+            text = f"{path.name} and {first.name} are images of the same photo."
             problems.append(FolderProblem(path, text))
     for sides in by_key.values():
         if len(sides) == 1:
@@ -163,7 +163,7 @@ def _read_members(folder: Path) -> Found:
     for path in list_visible(folder):
         if not path.is_dir():
             if not (_is_sidecar(path) or DATED_CALIBRATION.fullmatch(path.stem)):
-                yield FolderProblem(path, f"{path.name} does not belong to any capture.")
+                yield FolderProblem(path, f"{path.name} does not belong to any photo.")
         elif DAY_FOLDER.fullmatch(path.name):
             if day := _parse_time(path.name, "%Y-%m-%d"):
                 yield from _read_day(path, day.date(), find_calibration(path, folder))

@@ -253,7 +253,7 @@ def check_same_size(left: ImageFile, right: ImageFile) -> None:
         raise PairMismatchError(
             f"{left.name} is {_format_size(left.size_px)}, but {right.name} is"
             f" {_format_size(right.size_px)}.",
-            "Use the left and right images of the same capture.",
+            "Use the left and right images of the same photo.",
         )
 
 

@@ -222,7 +222,7 @@ class Capture:
     def name(self) -> str:
         """A label such as `tag 17 on 19 May 2026, view 1`."""
         what = "a photo without a tag" if self.tag_id is None else cluster_name(self.tag_id)
-        return f"{what} on {self.day:%d %b %Y}, view {self.taken.view}"
+        return f"{what} on {self.day:%d %b %Y}, photo {self.taken.view}"
 
     @property
     def calibration(self) -> events.StoredFile | None:

@@ -35,7 +35,7 @@ def check_data_kind(folder: DataFolder, simulated: bool) -> None:
     """Raise StorageError if a capture would mix simulated and real data."""
     if simulated != (folder.kind is DataKind.SIMULATED):
         raise StorageError(
-            f"{folder.path} is for {folder.kind} captures only.",
+            f"{folder.path} is for {folder.kind} photos only.",
             "Choose another folder with --data.",
         )
 
@@ -109,7 +109,7 @@ def read_capture(saved: SavedCapture) -> CaptureContent:
         others = saved.phone_pass.files if saved.phone_pass else ()
         return CaptureContent(saved, left, right, tuple(path.read_bytes() for path in others))
     except OSError as error:
-        raise StorageError(f"Cannot read capture {saved.key}: {error}.") from error
+        raise StorageError(f"Cannot read photo {saved.key}: {error}.") from error
 
 
 def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
@@ -140,7 +140,7 @@ def read_result(path: Path, pass_view: int | None = None) -> AnalysisResult:
     """
     views = read_result_file(path).view_results
     if (pass_view or 0) >= len(views):
-        raise CorruptResultError(f"The result {path.stem[:8]} lacks a view.", REPAIR_HINT)
+        raise CorruptResultError(f"The result {path.stem[:8]} lacks a photo.", REPAIR_HINT)
     return views[pass_view or 0]
 
 

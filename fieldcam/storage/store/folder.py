@@ -169,7 +169,7 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
         write_durably(path / MARKER_NAME, content)
     elif found is not kind:
         raise StorageError(
-            f"{path} holds {found} captures and cannot store {kind} ones.",
+            f"{path} holds {found} photos and cannot store {kind} ones.",
             "Choose another folder with --data.",
         )
     return DataFolder(path, kind)

@@ -158,7 +158,7 @@ def _prepare(connection: Connection, kind: DataKind, server: str) -> None:
     connection.execute("CREATE TABLE IF NOT EXISTS mirrored (block_id text, stamp text, kind text)")
     for (other,) in connection.execute("SELECT kind FROM mirrored WHERE kind <> %s", [kind.value]):
         raise InputError(
-            f"This mirror holds {other} captures and cannot store {kind} ones.",
+            f"This mirror holds {other} photos and cannot store {kind} ones.",
             "Choose another PostgreSQL database.",
         )
     query = "SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = %s"

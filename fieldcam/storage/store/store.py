@@ -422,7 +422,7 @@ class Store(StoreReader):
             season = self.load_season(self.find_block_of(capture) or "")
             captures = season.list_analyzed_with(captures[0])
         if len(captures) != len(encoded.view_results):
-            raise StorageError("A pass changed while it was analyzed.", "Run the command again.")
+            raise StorageError("A loop changed while it was analyzed.", "Run the command again.")
         file = self._with_reserve(lambda: save_file(self.objects, encoded.content, RESULT_SUFFIX))
         stated = []
         for index, result in enumerate(encoded.view_results):

@@ -121,8 +121,8 @@ def calibrate_camera(
         square_mm: The measured side of a printed square. It is 20 for the default board, and
             required for any other.
         out: A new folder for the result (default: the data folder, where the app uses it).
-        camera: Capture the pairs into PATH with the camera before calibrating.
-        views: The number of pairs to capture.
+        camera: Photograph the pairs into PATH with the camera before calibrating.
+        views: The number of photos to take.
         print_board: Write the board to this PDF file for printing, without calibrating.
     """
     from fieldcam.storage.formats.capture_folders import read_pair_folder, read_rig_serials
@@ -349,7 +349,7 @@ def _format_summary(result: CalibrationResult) -> Iterator[str]:
     used = len(result.kept)
     taken = len(result.views) + len(result.unseen)
     yield (
-        f"Used {used} of {taken} pairs. Reprojection error: {result.rms_px:.2f} px (median view)."
+        f"Used {used} of {taken} pairs. Reprojection error: {result.rms_px:.2f} px (median pair)."
     )
     yield (
         f"Baseline {result.camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f}"

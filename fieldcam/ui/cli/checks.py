@@ -91,9 +91,9 @@ def _judge_pace(previews_per_s: float, view_s: float | None) -> Check:
         return Check("loop", Health.WARNING, "no previews arrive, so no photo is automatic")
     if view_s is None:
         return Check("loop", Health.WARNING, "unknown, because the networks did not run")
-    text = f"{previews_per_s:.1f} previews/s, and {view_s:.1f} s per view"
+    text = f"{previews_per_s:.1f} previews/s, and {view_s:.1f} s per photo"
     if previews_per_s < MIN_PREVIEWS_PER_S:
-        problem = "Loops will lose views. Circle slowly, and close other programs."
+        problem = "Loops will lose photos. Circle slowly, and close other programs."
     elif view_s > MAX_VIEW_S:
         problem = "Each list will be late. Close other programs, and turn off power saving."
     else:

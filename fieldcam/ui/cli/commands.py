@@ -21,10 +21,10 @@ COMMANDS = {
         "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
         "import": (
             "imports:import_captures",
-            "Analyze and store the videos of a walk, or a folder of captures.",
+            "Analyze and store the videos of a walk, or a folder of photos.",
         ),
         "demo": ("demo:play_demo", "Play a recorded walk, a retake and a sync."),
-        "sync": ("sync:sync", "Push captures to a remote, or pull from one."),
+        "sync": ("sync:sync", "Push photos to a remote, or pull from one."),
         "backup": (
             "maintenance:backup",
             "Copy all photos and records to a folder, and verify every file.",

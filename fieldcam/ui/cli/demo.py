@@ -157,7 +157,7 @@ def _format_scan(scan: ComparedScan) -> list[str]:
     name = f"Tag {scan.tag}, {scan.date}"
     lines = []
     if scan.interrupted_views:
-        views = format_count(scan.interrupted_views, "view")
+        views = format_count(scan.interrupted_views, "photo")
         lines.append(f"{name}: RETAKE after {views}. The loop covered too little.")
-    lines.append(f"{name}: {scan.next_step.upper()} after {format_count(scan.views, 'view')}")
+    lines.append(f"{name}: {scan.next_step.upper()} after {format_count(scan.views, 'photo')}")
     return lines + [f"  {line}" for line in format_table(rows, ">>>>><")]

@@ -37,7 +37,7 @@ def evaluate(
         block: The block.
         calipers: A caliper table or workbook (default: the sizes entered in the app).
         csv: Write the metrics as a table.
-        report: Write an HTML report with plots and the pictures of the worst clusters.
+        report: Write an HTML report with plots and the photos of the worst clusters.
     """
     from fieldcam.workflows.evaluation.comparison import compare_block
     from fieldcam.workflows.evaluation.documents import comparison_document

@@ -49,16 +49,15 @@ STATE_LABELS = {
     ScanState.BARE: "bare",
 }
 AMBIGUITY_NOTES = {
-    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so the scan is not used.",
-    Ambiguity.OTHER_CLUSTER: "Its list was marked as another cluster's, so the scan is not used.",
-    Ambiguity.AFTER_BARE: "The cluster was called bare, so the scan is not used.",
-    Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so the scan is not"
-    " used.",
-    Ambiguity.MIXED_VIEWS: "A view shows the tag beside other fruitlets.",
+    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so its list is not used.",
+    Ambiguity.OTHER_CLUSTER: "Its list was marked as another cluster's, so it is not used.",
+    Ambiguity.AFTER_BARE: "The cluster was called bare, so its list is not used.",
+    Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so they are not used.",
+    Ambiguity.MIXED_VIEWS: "A photo shows the tag beside other fruitlets.",
 }
 UNSIZED_BECAUSE = {
-    Presence.SEEN: "no usable view shows enough of its outline",
-    Presence.NOT_SEEN: "no usable view shows it",
+    Presence.SEEN: "no usable photo shows enough of its outline",
+    Presence.NOT_SEEN: "no usable photo shows it",
 }
 
 
@@ -86,12 +85,12 @@ def import_captures(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Analyze and store the videos of a walk, or a folder of captures.
+    """Analyze and store the videos of a walk, or a folder of photos.
 
-    A pass that is in doubt is held back, and the exit status is then 1. The others go in.
+    A loop that is in doubt is held back, and the exit status is then 1. The others go in.
 
     Args:
-        source: A video, a folder with videos at any depth, a wildcard, or a folder of captures.
+        source: A video, a folder with videos at any depth, a wildcard, or a folder of photos.
         more: More videos or folders of videos.
         block: The block to import into: one variety in one orchard in one season. Only --withdraw
             needs none.
@@ -100,12 +99,12 @@ def import_captures(
         calibration: The calibration of the stereo camera (default: the data folder's).
         day: The day on which the videos were recorded (default: the date stored in each).
         replace: Import these files as the options say now, in place of their earlier import. This
-            also uses passes that were withdrawn or left out.
+            also uses loops that were withdrawn or left out.
         withdraw: Only take back the earlier import of these files. Its photos stay on disk.
-        bare: These clusters have no fruit, which explains their latest scans that found none.
-        force: Import a pass despite an odd date or tag size, or although it contradicts or copies
+        bare: These clusters have no fruit, which explains their latest loops that found none.
+        force: Import a loop despite an odd date or tag size, or although it contradicts or copies
             another.
-        accept_confirm: Also use the scans that have a photo with the verdict CONFIRM.
+        accept_confirm: Also use the lists that have a photo with the verdict CONFIRM.
     """
     from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.workflows.importing.requests import ImportRequest
@@ -209,7 +208,7 @@ def _import(request: ImportRequest, as_json: bool) -> None:
         lines += ["", "Film again:", *(f"  {retake.label}" for retake in report.retakes)]
     emit_either(as_json, document, [*lines, "", notice])
     if report.held:
-        passes = "1 pass was" if len(report.held) == 1 else f"{len(report.held)} passes were"
+        passes = "1 loop was" if len(report.held) == 1 else f"{len(report.held)} loops were"
         raise CheckFailedError(f"{passes} held back.", report.held[0].note)
     is_untagged = all(file.reason.endswith(UNTAGGED.text) for file in report.files)
     if is_untagged or not report.scans:
@@ -243,7 +242,7 @@ def _list_notes(scan: ImportedScan) -> list[str]:
     if scan.state in (ScanState.SKIPPED, ScanState.BARE) or not listed.source.is_camera:
         return []
     notes = [
-        f"{format_count(count, 'view')} left out: {reason}"
+        f"{format_count(count, 'photo')} left out: {reason}"
         for reason, count in scan.left_out.most_common()
     ]
     if not listed.used:
@@ -253,7 +252,7 @@ def _list_notes(scan: ImportedScan) -> list[str]:
     if scan.question:
         notes.append(f"{scan.question} {DECIDE_HINT}")
     if len(listed.used) < FIRST_VISIT_VIEWS:
-        views = format_count(len(listed.used), "usable view")
+        views = format_count(len(listed.used), "usable photo")
         notes.append(f"With only {views}, hidden fruitlets may be missing.")
     notes += [
         f"Fruitlet {row.number} has no size, because {UNSIZED_BECAUSE[row.presence]}."
@@ -289,7 +288,7 @@ def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
         yield f"\nClusters on {day}:"
         for scan in day_scans:
             listed = scan.listed
-            parts = [f"{len(listed.used)} of {format_count(scan.views, 'view')} usable"]
+            parts = [f"{len(listed.used)} of {format_count(scan.views, 'photo')} usable"]
             if sizes := [f"{row.diameter_mm:.2f}" for row in listed.fruitlets if row.diameter_mm]:
                 on_tree = format_count(listed.on_tree, "fruitlet")
                 parts.append(f"{len(sizes)} of {on_tree} sized ({', '.join(sizes)} mm)")

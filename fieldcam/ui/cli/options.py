@@ -24,7 +24,7 @@ _QUESTIONS = {
     Question.REFERENCE: "Which fruitlets set the reference rate: the 20 fastest, or only those"
     " that grow normally.",
     Question.ODD_TREES: "What to use for an unusual bloom count or trunk size.",
-    Question.EMPTY_SCANS: "What the empty or ambiguous scans mean that nobody called bare.",
+    Question.EMPTY_SCANS: "What the empty or ambiguous lists mean that nobody called bare.",
     Question.DIFFERENCE: "How often the fruitlets set by which the counts differ from the lists.",
 }
 

@@ -96,7 +96,7 @@ def reprocess(
         day: The visit whose calibration is corrected.
         calibration: The right calibration for that visit's photos. It takes effect at once.
         undo: Undo the latest correction of that visit's calibration.
-        use: Activate the new results for growth and all screens; otherwise they are only stored.
+        use: Activate the new results everywhere; otherwise they are only stored.
         back: Reactivate the original results without analyzing anything.
         workers: The number of local processes (default: one per core, as memory allows).
         scheduler: The address of a Dask scheduler, such as `tcp://office:8786`.
@@ -293,7 +293,7 @@ def _correct(
     lines += _format_change(change)
     if waiting:
         tags = ", ".join(map(str, waiting))
-        lines.append(f"Scans with a warning to accept in the app's check: tags {tags}.")
+        lines.append(f"Lists with a warning to accept in the app's check: tags {tags}.")
     if change.captures:
         visit = f"--block {quote(season.block.label)} --date {plan.day}"
         lines.append(f"`fieldcam reprocess {visit} --undo` reverses this.")

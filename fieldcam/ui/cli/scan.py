@@ -45,7 +45,7 @@ def scan(
         phone: The video is from a phone. This mode is experimental.
         calibration: The calibration of the stereo camera that made the video.
         tag_size_mm: The measured side of the tag's black square (default: 27.95).
-        overlay: Draw each cluster's list, with every fruitlet in its best view.
+        overlay: Draw each cluster's list, with every fruitlet in its best photo.
     """
     from fieldcam.storage.formats.images import check_png_target
 
@@ -78,7 +78,7 @@ def scan(
 
 def _format_scan(found: "fieldcam.Scan") -> Iterator[str]:
     document = found.to_dict()
-    yield f"Tag {document['tag']}, {format_count(document['views'], 'view')}:"
+    yield f"Tag {document['tag']}, {format_count(document['views'], 'photo')}:"
     for fruitlet in document["fruitlets"]:
         if fruitlet["diameter_mm"] is None:
             yield f"  {fruitlet['number']}  no size"
@@ -97,7 +97,7 @@ def _write_overlay(path: Path, scans: Sequence["fieldcam.Scan"], footnote: str) 
     drawn = (scan.overlay(footnote) for scan in scans[:MAX_OVERLAYS])
     pictures = [image for image in drawn if image is not None]
     if not pictures:
-        narrate(f"There is no view to draw, so {path.name} was not written.")
+        narrate(f"There is no photo to draw, so {path.name} was not written.")
         return
     write_png(path, np.vstack(pictures))
     if len(scans) > MAX_OVERLAYS:

@@ -41,7 +41,7 @@ def sync(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Push captures to a remote, or pull from one.
+    """Push photos to a remote, or pull from one.
 
     Args:
         target: A folder, `HOST:DIR` over SSH, or `s3://BUCKET/DIR` (default: all known remotes).

@@ -316,19 +316,19 @@ class BoardGuide:
         adds = len(after.missing_hints) < len(self.coverage.missing_hints)
         if self._is_duplicate(seen) or not (adds or self.kept < self._enough):
             return BoardAdvice(
-                False, f"This view is too similar to an earlier one. {self.instruction}"
+                False, f"This photo is too similar to an earlier one. {self.instruction}"
             )
         self._seen.append(seen)
-        return BoardAdvice(True, f"View {self.kept} kept. {self.instruction}")
+        return BoardAdvice(True, f"Photo {self.kept} kept. {self.instruction}")
 
     @property
     def instruction(self) -> str:
         """The instruction for how to hold the board next."""
         if self.done:
-            return "There are enough views."
+            return "There are enough photos."
         parts = self.coverage.next_hints
         if not parts:
-            return f"Vary the board's pose. Views still needed: {self._enough - self.kept}."
+            return f"Vary the board's pose. Photos still needed: {self._enough - self.kept}."
         return f"Hold the board {', '.join(parts)}."
 
     def _is_duplicate(self, seen: PosedView) -> bool:

@@ -148,7 +148,7 @@ class CalibrationResult:
             yield f"The epipolar error is {self.rows_px:.2f} px. Are the pairs synchronized?"
         missing = self.coverage.missing_hints
         if missing:
-            yield f"No view shows the board {'; '.join(missing)}."
+            yield f"No photo shows the board {'; '.join(missing)}."
 
 
 class BoardSizeCheck:

@@ -235,7 +235,7 @@ def _check_variety(views: Sequence[BoardView], size_px: tuple[int, int]) -> None
     least = min((float(a @ b) for a, b in combinations(normals, 2)), default=1.0)
     if least > np.cos(np.radians(MIN_TILT_SPREAD_DEG)):
         raise CalibrationError(
-            "The board is tilted the same way in all views.",
+            "The board is tilted the same way in all photos.",
             "Tilt it by 20 to 40 degrees, with a different edge toward the camera each time.",
         )
 
@@ -246,7 +246,7 @@ def _check_count(agreeing: int, total: int) -> None:
         return
     if total >= MIN_VIEWS:
         raise CalibrationError(
-            f"Only {agreeing} of {total} views agree with each other; {MIN_VIEWS} are needed.",
+            f"Only {agreeing} of {total} photos agree with each other; {MIN_VIEWS} are needed.",
             INCONSISTENT_VIEWS_HINT,
         )
     raise CalibrationError(
@@ -321,8 +321,8 @@ def _make_lens(matrix: object, distortion: object, focal_sigma_px: float) -> Len
 def _make_solver_error() -> CalibrationError:
     """Build the error saying that no camera model fits the board images."""
     return CalibrationError(
-        "The solver found no camera model that fits these views.",
-        "Check the number of squares per side, and tilt the board differently in each view.",
+        "The solver found no camera model that fits these photos.",
+        "Check the number of squares per side, and tilt the board differently in each photo.",
     )
 
 
@@ -330,7 +330,7 @@ def _check_camera(camera: RawStereo, rms_px: float) -> None:
     """Raise CalibrationError if the solution is too inaccurate to use."""
     if rms_px > MAX_RMS_PX:
         raise CalibrationError(
-            f"The views are inconsistent: the best reprojection error is {rms_px:.1f} px.",
+            f"The photos are inconsistent: the best reprojection error is {rms_px:.1f} px.",
             INCONSISTENT_VIEWS_HINT,
         )
     for name, lens in (("left", camera.left), ("right", camera.right)):

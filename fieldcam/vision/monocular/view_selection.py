@@ -50,11 +50,11 @@ UNTAGGED_WEIGHT = 0.7
 
 
 REMEDIES = {
-    ReasonCode.TAG_HIDDEN: "The tag was hidden or cut off. Keep all of it in the picture.",
+    ReasonCode.TAG_HIDDEN: "The tag was hidden or cut off. Keep all of it in the frame.",
     ReasonCode.SEVERAL_TAGS: "It was beside another tag, which may have got its fruitlets. Film"
     " each of the two with its own fruit and tag in the middle.",
-    ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
-    ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
+    ReasonCode.TOO_FAR: "The tag is too small in the frame. Film from 20 to 30 cm.",
+    ReasonCode.ZOOMED: "The video was zoomed, or its distance changed. Keep both the same.",
     ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little, or lost the tag. Circle the"
     " cluster once with the tag in view.",
     ReasonCode.STRETCHED: "The tag is not square. Use a flat card and the unedited video.",

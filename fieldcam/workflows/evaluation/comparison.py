@@ -244,7 +244,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     if not scans:
         scan_days = [day for day, visit in season.visits.items() if visit.captures]
         raise InputError(
-            f"No cluster of block {season.block.label} has a scan and caliper sizes of one day.",
+            f"No cluster of block {season.block.label} has photos and caliper sizes of one day.",
             explain_no_overlap(observed.visits, scan_days),
         )
 
@@ -286,7 +286,7 @@ def _check_growth(whole_block: BlockForecasts, shared: ComparedForecast) -> Iter
     if abs(whole_block.error) > shared_error + MAX_LEFT_OUT_ERROR:
         text = (
             f"`fieldcam forecast` is off by {whole_block.error:+.0%}, which is more than in the"
-            " clusters that both methods measured. Check the scans that are still to do."
+            " clusters that both methods measured. Check the clusters that are still to do."
         )
         yield TrialWarning(TrialWarningCode.GROWTH_DIFFERS, text)
 
@@ -321,7 +321,7 @@ def _check_clusters(sizes: Sequence[FruitletMatch]) -> Iterator[TrialWarning]:
             outliers.append((scan.tag_id, scan.day))
     if outliers:
         text = (
-            f"These scans agree far worse than the rest: {_format_scans(outliers)}. They are"
+            f"These clusters agree far worse than the rest: {_format_scans(outliers)}. They are"
             " still in the figures. Check the table for a typo or swapped tags."
         )
         yield TrialWarning(TrialWarningCode.OUTLIER_SCANS, text)
@@ -402,7 +402,7 @@ def _find_wrong_slope(sizes: Sequence[FruitletMatch]) -> float | None:
 def _check_counts(scans: Sequence[TrialScan]) -> Iterator[TrialWarning]:
     if failed := [(scan.tag_id, scan.day) for scan in scans if scan.is_failure]:
         text = (
-            f"These scans failed or were ambiguous: {_format_scans(failed)}. Any fruit there counts"
+            f"These loops failed or were ambiguous: {_format_scans(failed)}. Any fruit there counts"
             " as missed, and they are left out of the table of forecasts."
         )
         yield TrialWarning(TrialWarningCode.FAILED_SCANS, text)
@@ -424,13 +424,13 @@ def _check_coverage(
     """List the clusters that only one method has on a day. `stated` are those of the calipers."""
     compared = {(scan.tag_id, scan.day) for scan in scans}
     if unscanned := stated - compared:
-        text = f"Not scanned on the calipers' day, and not misses: {_format_scans(unscanned)}."
+        text = f"Not photographed on the calipers' day, and not misses: {_format_scans(unscanned)}."
         yield TrialWarning(TrialWarningCode.NOT_SCANNED, text)
     visits = [season.visits[day] for day in {day for _, day in compared}]
     scanned = {(scan.tag_id, scan.day) for visit in visits for scan in visit.scans if scan.captures}
     if unmeasured := scanned - compared - stated:
         text = (
-            f"Scanned, but without caliper sizes of that day: {_format_scans(unmeasured)}."
+            f"Photographed, but without caliper sizes of that day: {_format_scans(unmeasured)}."
             " If a cluster had no fruit left, enter `fallen` as its size."
         )
         yield TrialWarning(TrialWarningCode.NO_CALIPERS, text)

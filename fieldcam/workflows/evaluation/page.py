@@ -108,7 +108,7 @@ def _render_scan(scan: TrialScan, comparison: CaliperComparison, photo: bytes | 
             by_calipers = cells.pop(partners.get(row.number, ""), "-")
             rows.append([str(row.number), format_optional(row.diameter_mm, ".1f"), by_calipers])
     rows += [["-", "-", unpaired] for unpaired in cells.values()]
-    title = f"Tag {scan.tag_id} on {scan.day}{': the scan failed' if scan.is_failure else ''}"
+    title = f"Tag {scan.tag_id} on {scan.day}{': the loop failed' if scan.is_failure else ''}"
     picture = (
         element("p", "No photo can be shown.") if photo is None else inline_image(photo, title)
     )

@@ -64,7 +64,7 @@ def format_headline(comparison: CaliperComparison) -> Iterator[str]:
             f" {whole_block.calipers:.2f} ({whole_block.error:+z.0%})."
         )
     failed = sum(scan.is_failure for scan in comparison.scans)
-    yield f"The camera failed in {failed} of {format_count(len(comparison.scans), 'scan')}."
+    yield f"The camera failed in {failed} of {format_count(len(comparison.scans), 'loop')}."
 
 
 def build_sections(comparison: CaliperComparison) -> tuple[TrialSection, ...]:
@@ -111,7 +111,7 @@ def _answer_counts(comparison: CaliperComparison) -> TrialSection:
     sentences = []
     for scan in comparison.find_worst():
         if scan.is_complete and (scan.is_failure or scan.camera_count != scan.caliper_count):
-            by_camera = "the scan failed" if scan.is_failure else f"{scan.camera_count} by camera"
+            by_camera = "the loop failed" if scan.is_failure else f"{scan.camera_count} by camera"
             sentences.append(
                 f"Tag {scan.tag_id} on {scan.day}: {by_camera}, {scan.caliper_count} by calipers."
             )
@@ -167,4 +167,4 @@ def format_heading(block: str, simulated: bool) -> Iterator[str]:
     """Yield the lines that name the block, and say if it is simulated."""
     yield f"Block {block}: camera compared with calipers."
     if simulated:
-        yield "The captures are simulated, so these figures do not apply to real fruit."
+        yield "The photos are simulated, so these figures do not apply to real fruit."

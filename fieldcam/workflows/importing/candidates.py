@@ -194,7 +194,7 @@ class StoredPass:
         """The name of its first file, on whichever system that was imported."""
         source = self.captures[0].taken.source
         return (
-            "the walk's scan" if source is None else PureWindowsPath(split_source(source)[0]).name
+            "the walk's loop" if source is None else PureWindowsPath(split_source(source)[0]).name
         )
 
     def load_views(self) -> dict[View, SavedCapture]:

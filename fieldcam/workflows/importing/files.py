@@ -201,7 +201,7 @@ def check_stereo_frames(path: Path, info: VideoInfo, calibration: Path | None) -
     has_bars = picture_width < 0.97 * width or picture_height < 0.97 * height
     if picture_width and has_bars and has_stereo_shape:
         raise VideoError(
-            f"{path.name} has black bars around a picture that was fitted into {width} x {height}.",
+            f"{path.name} has black bars around an image that was fitted into {width} x {height}.",
             f"Set the recorder's canvas and its output to {wanted}, and record again.",
         )
     sizes = (

@@ -53,11 +53,11 @@ def find_pair_folder(
             named = read_capture_folder(source)
         by_side = {} if named else _find_side_folders(source)
         if (named or by_side) and len(request.sources) > 1:
-            raise InputError(f"{source} is a folder of captures.", "Import it by itself.")
+            raise InputError(f"{source} is a folder of photos.", "Import it by itself.")
         if named and (request.calibration or request.day):
             raise InputError(
                 "--calibration and --date are only for a video, or for left and right folders.",
-                "This folder of captures holds its own calibration and dates.",
+                "This folder of photos holds its own calibration and dates.",
             )
         if named or by_side:
             return named or _read_tags(request, by_side, request.day or default_day)

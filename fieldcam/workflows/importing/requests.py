@@ -214,7 +214,7 @@ class Withdrawal:
     @property
     def label(self) -> str:
         """A sentence that says what was taken back."""
-        lost = format_count(self.photos, "view")
+        lost = format_count(self.photos, "photo")
         if self.corrections:
             lost += f" and {format_count(self.corrections, 'correction')} to them"
         return f"Withdrew {lost} from the visit of {self.day} in block {self.block}."

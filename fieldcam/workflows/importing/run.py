@@ -101,7 +101,7 @@ _PendingRead = tuple[list[VideoContents], dict[NewPass, Future[NewPass]]]
 POLL_S = 0.25
 NO_TAG = "No tag could be read in it."
 NOT_FILMED = Reason(
-    ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the picture."
+    ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the frame."
 )
 AMBIGUOUS = Reason(
     ReasonCode.WRONG_TAG, "It may be another cluster. Check its list in the app, and the tag."
@@ -273,7 +273,7 @@ def _open_videos(request: ImportRequest, files: _FileLog) -> list[Video]:
             text = files.notes[bad][0]
             raise InputError(text if bad.name in text else f"{files.names[bad]}: {text}")
         raise InputError(
-            f"{request.sources[0]} contains no captures and no videos.",
+            f"{request.sources[0]} contains no photos and no videos.",
             "Choose the folder that holds them.",
         )
     return sorted(videos.values(), key=lambda video: video.start_on(None))
@@ -711,7 +711,7 @@ class _ImportJob:
                 )
         bare = {scan.tag_id for scan in self._report.scans if scan.state is ScanState.BARE}
         for tag_id in sorted(self._request.bare_tags - bare):
-            yield f"Tag {tag_id} was not marked as bare, because it has no empty scan here."
+            yield f"Tag {tag_id} was not marked as bare, because it has no empty list here."
 
     def _report_files(self, rows: dict[NewPass, ImportRow]) -> Iterator[FileReport]:
         passes: dict[Path, list[ImportRow]] = {}

@@ -137,4 +137,4 @@ def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
         return "The operator set it aside."
     if capture.has_unseen_warning:
         return f"{verdict.reasons[0].text} To use it anyway, add --accept-confirm."
-    return "It repeats another view, does not show the same fruitlets, or was replaced."
+    return "It repeats another photo, does not show the same fruitlets, or was replaced."

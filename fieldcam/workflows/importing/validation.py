@@ -232,7 +232,7 @@ class Validator:
             verdicts = [view.result.verdict for view in new.load_views()]
             if not any(verdict.status is Status.ACCEPT for verdict in verdicts):
                 reasons = (reason.text for verdict in verdicts for reason in verdict.reasons)
-                text = f"The earlier import has good views, and this one none. {next(reasons, '')}"
+                text = f"The earlier import has good photos, and this one none. {next(reasons, '')}"
                 yield HoldCode.WORSE, text, None
 
     def _list_kept_days(self, season: StoredSeason) -> list[date]:

@@ -23,7 +23,7 @@ from fieldcam.worker.analyzer import CaptureAnalyzer
 from fieldcam.workflows.importing.requests import ImportRequest, Outcome
 from fieldcam.workflows.importing.run import run_import
 
-UNTAGGED_HINT = "Film each cluster with all of its tag in the picture."
+UNTAGGED_HINT = "Film each cluster with all of its tag in the frame."
 TWO_LOOPS = Reason(
     ReasonCode.TWO_LOOPS,
     "The video shows this tag beside two different clusters, or on two days. Each cluster needs its"
@@ -75,7 +75,7 @@ def scan_clusters(
     (file,) = report.files
     if not (report.rows or report.retakes):
         hint = UNTAGGED_HINT if file.outcome is Outcome.SKIPPED else ""
-        raise VideoError(f"{file.name} shows no pass. {file.reason}", hint)
+        raise VideoError(f"{file.name} shows no loop. {file.reason}", hint)
     for note in file.notes:
         warn(note)
     scans = {

@@ -61,8 +61,8 @@ NO_PASS_REASONS = {
 }
 MIRRORED = "It is mirrored. Turn off mirroring where you film, or flip the video."
 PHONE_MISSED = (
-    "No tag stayed near the center of the picture. Circle each cluster at 20 to 30 cm, with all of"
-    " its tag in the picture."
+    "No tag stayed near the center. Circle each cluster at 20 to 30 cm, with all of"
+    " its tag in the frame."
 )
 STEREO_MISSED = (
     "No tag was near the center of the left half. Check that it is the left camera's. Aim at each"
@@ -186,7 +186,7 @@ class PassExtractor:
         for contents, guides in zip(part_contents, player.guides, strict=True):
             for tag_id in sorted(guides.keys() - passed):
                 why = NO_PASS_REASONS[guides[tag_id]]
-                contents.notes.append(f"Tag {tag_id} has no pass, because it {why}.")
+                contents.notes.append(f"Tag {tag_id} has no loop, because it {why}.")
         return part_contents
 
     def _explain_no_pass(

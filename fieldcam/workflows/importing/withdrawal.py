@@ -59,9 +59,9 @@ def check_whole_passes(passes: Iterable[StoredPass], withdrawn: Collection[Captu
         }
         if len(names) > 1:
             raise InputError(
-                f"A pass of tag {stored.tag_id} spans {names[True]} and {names[False]}. Nothing was"
+                f"A loop of tag {stored.tag_id} spans {names[True]} and {names[False]}. Nothing was"
                 " changed.",
-                f"Name both videos, or add --force to keep the views of {names[False]}.",
+                f"Name both videos, or add --force to keep the photos of {names[False]}.",
             )
 
 

@@ -463,7 +463,7 @@ def _describe_rescaling(before: Season, tag_size_mm: float) -> list[str]:
         if capture.taken.is_phone and factor != 1:
             scans.setdefault(factor, set()).add((capture.day, capture.tag_id))
     return [
-        f"The diameters of {format_count(len(rescaled), 'scan')} by phone"
+        f"The diameters of {format_count(len(rescaled), 'loop')} by phone"
         f" changed by {factor - 1:+.1%}."
         for factor, rescaled in scans.items()
     ]

@@ -112,10 +112,10 @@ def test_times_before_4_am_belong_to_the_previous_day(started: datetime, day: da
     [
         ("2026-05-21/5_1_left.png", "no matching image"),
         ("2026-05-21/5_1_right.png", "no matching image"),
-        ("2026-05-21/17_1_left.jpg", "same view"),
+        ("2026-05-21/17_1_left.jpg", "same photo"),
         ("2026-05-21/17_left.png", "not named <tag>_<n"),
         ("2026-05-21/notes.txt", "not named <tag>_<n"),
-        ("readme.txt", "does not belong to any capture"),
+        ("readme.txt", "does not belong to any photo"),
         ("17_2023-05-19-22-10-00/COLOR/LEFT.png", "no matching image"),
         ("17_2023-05-19-22-10-00/COLOR/RIGHT.png", "no matching image"),
         ("17_2023-05-19-22-10-00/COLOR/depth.png", "neither a LEFT nor a RIGHT"),
@@ -179,7 +179,7 @@ def test_pair_problem_is_derived_from_its_location(
 def test_non_capture_folder_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="does not exist"):
         read_capture_folder(tmp_path / "absent")
-    with pytest.raises(InputError, match="contains no captures"):
+    with pytest.raises(InputError, match="contains no photos"):
         read_capture_folder(fill(tmp_path, "readme.txt"))
     with pytest.raises(InputError, match="does not exist"):
         read_capture_folder(tmp_path / "readme.txt")

@@ -284,7 +284,7 @@ def test_blocks_settings_and_sprays(walk: StoredWalk) -> None:
 
 def test_capture_is_named_by_its_cluster(walk: StoredWalk) -> None:
     capture = walk.accept(walk.visit(), 17)
-    assert walk.season.captures[capture].name == "tag 17 on 21 May 2026, view 1"
+    assert walk.season.captures[capture].name == "tag 17 on 21 May 2026, photo 1"
 
 
 def undo_event(walk: StoredWalk, event: events.Event) -> None:

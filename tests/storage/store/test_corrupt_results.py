@@ -44,9 +44,9 @@ def test_corrupt_result_is_left_out_and_reported(
     forget_caches()
     code, out, _ = run(capsys, "--data", folder, "forecast", "--json")
     warnings = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert code == ExitCode.OK and "tag 11 on 21 May 2026, view 1" in warnings["corrupt_results"]
+    assert code == ExitCode.OK and "tag 11 on 21 May 2026, photo 1" in warnings["corrupt_results"]
     code, _, err = run(capsys, "--data", folder, "export", "csv", tmp_path / "sizes.csv")
-    assert code == ExitCode.OK and "tag 11 on 21 May 2026, view 1" in err
+    assert code == ExitCode.OK and "tag 11 on 21 May 2026, photo 1" in err
     assert not verify_folder(folder).is_ok
     with small_store(folder) as store:
         ((_, capture),) = list_backlog(store)
@@ -71,7 +71,7 @@ def test_corruption_during_walk_stops_no_screen(tmp_path: Path) -> None:
         forget_caches()
         walk.start()
         found, state = walk.after(do(go_to, 11), CorruptionFound)
-        assert "tag 11 on 21 May 2026, view 1 is corrupted" in found.message
+        assert "tag 11 on 21 May 2026, photo 1 is corrupted" in found.message
         assert state.shown is not None and state.shown.stage is Stage.ANALYZING
         walk.analysis.waiting[0].set_result(encoded(make_walk_result(11)))
         walk.listener.until(lambda state: state.fruitlets.on_tree == 5)

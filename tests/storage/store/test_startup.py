@@ -65,7 +65,7 @@ def test_captures_with_missing_files_are_named_by_tag_and_day(
         for days_later, tag_id in product((0, 1), made.tags):
             harm(made.take(made.visit(days_later), tag_id).left)
         (message,) = run_startup_check(store)
-        assert message.startswith(f"{what} files: 8 (tag 22 on 22 May 2026, view 1; tag 21 on")
+        assert message.startswith(f"{what} files: 8 (tag 22 on 22 May 2026, photo 1; tag 21 on")
         assert " and 3 more). Restore them" in message
         made.take(made.visit(), 11)
 

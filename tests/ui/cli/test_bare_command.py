@@ -198,7 +198,7 @@ def hide_behind_a_file(data: Path) -> None:
     [
         (damage, "is corrupted"),
         (age, "was written by a newer version of fieldcam"),
-        (make_simulated, "holds simulated captures"),
+        (make_simulated, "holds simulated photos"),
         (hide_behind_a_file, "in-use.lock: a folder is in the way"),
     ],
 )

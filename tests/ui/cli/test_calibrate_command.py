@@ -233,7 +233,7 @@ def cut(folder: Path) -> None:
     ("spoil", "options", "phrase"),
     [
         (resize_pair, OPTIONS, "300 x 200 pixels"),
-        (resize_one_image, OPTIONS, "Use the left and right images of the same capture"),
+        (resize_one_image, OPTIONS, "Use the left and right images of the same photo"),
         (swap, OPTIONS, "cameras are swapped"),
         (blind, OPTIONS, "only the left camera sees the board"),
         (thin_out, OPTIONS, "in 3 of the pairs"),
@@ -389,8 +389,8 @@ def test_camera_captures_until_disconnected(
     assert main([*argv, "--camera", "--views", "10"]) == ExitCode.DEVICE
     assert camera.closed
     reported = capsys.readouterr().err.splitlines()
-    assert reported[1].startswith("View 1 kept. Hold the board in the ")
-    assert reported[2].startswith("This view is too similar to an earlier one. Hold the board ")
+    assert reported[1].startswith("Photo 1 kept. Hold the board in the ")
+    assert reported[2].startswith("This photo is too similar to an earlier one. Hold the board ")
     assert reported[3] == "The camera gave no pair within 5 s."
     assert reported[4].startswith("Neither camera sees the board. Hold the board ")
     assert reported[5].startswith("Only the left camera sees the board. ")

@@ -58,7 +58,7 @@ def test_text_has_tables_and_files_are_written(
     rows = list(csv.DictReader(files[0].open()))
     assert {row["block"] for row in rows} == {"North"}
     page = files[1].read_text()
-    assert "The camera failed in 0 of 4 scans." in extract_page_text(page)
+    assert "The camera failed in 0 of 4 loops." in extract_page_text(page)
     assert (page.count("<svg"), page.count("<img")) == (2, 2)
 
 
@@ -91,7 +91,7 @@ def test_calipered_tag_without_a_scan_is_named(
     [
         ({"--block": "South"}, 'Blocks: "North".'),
         ({"--calipers": "missing.csv"}, "missing.csv"),
-        ({"--calipers": "others.csv"}, "a scan and caliper sizes of one day"),
+        ({"--calipers": "others.csv"}, "photos and caliper sizes of one day"),
         ({"--calipers": "late.csv"}, "from 2026-05-22, 2026-05-26, but the photos"),
         ({"--report": "page.txt"}, "must end in .html"),
         ({"--csv": "nowhere/figures.csv"}, "nowhere"),

@@ -71,7 +71,7 @@ def answer_calibration(
     """Show the next pose whenever the command has judged one, until it has enough."""
     assert process.stderr
     for frame, line in zip(frames * MAX_ROUNDS, process.stderr, strict=False):
-        if "enough views" in line:
+        if "enough photos" in line:
             return
         camera.show(frame)
     raise AssertionError(f"The poses do not complete the calibration: {process.stderr.readline()}")

@@ -279,7 +279,7 @@ def test_wrong_usage_gives_one_line_error(capsys: Capture, argv: list[str]) -> N
 def test_empty_folder_is_an_input_error(capsys: Capture, tmp_path: Path) -> None:
     (tmp_path / "empty").mkdir()
     code, _, err = run(capsys, tmp_path / "empty", "--block", "North")
-    assert code == ExitCode.BAD_INPUT and "contains no captures" in err
+    assert code == ExitCode.BAD_INPUT and "contains no photos" in err
     assert not (tmp_path / "data").exists()
 
 

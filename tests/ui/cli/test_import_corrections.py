@@ -298,7 +298,7 @@ def test_summary_says_why_views_were_left_out_also_when_repeated(
     for _ in range(2):
         (cluster,) = command.run(folder, "--block", "N")["clusters"]
         assert (cluster["views"], cluster["usable_views"]) == (3, 1)
-        assert cluster["notes"][0] == "2 views left out: The image is blurred."
+        assert cluster["notes"][0] == "2 photos left out: The image is blurred."
 
 
 def test_video_is_replaced_with_another_calibration_and_found_under_any_name(

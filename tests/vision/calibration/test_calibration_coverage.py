@@ -87,7 +87,7 @@ def test_duplicate_view_is_not_kept() -> None:
     elsewhere = guide.consider(held(Tilt.LEFT, 420.0, 800.0, 640.0))
     assert (first.keep, again.keep, elsewhere.keep) == (True, False, True)
     assert guide.kept == 2 and again.text.startswith(
-        "This view is too similar to an earlier one. Hold the board in the "
+        "This photo is too similar to an earlier one. Hold the board in the "
     )
 
 
@@ -123,7 +123,7 @@ def test_following_the_guide_completes_coverage() -> None:
         )
         guide.consider(view)
     assert guide.done, guide.instruction
-    assert guide.instruction == "There are enough views."
+    assert guide.instruction == "There are enough photos."
 
 
 def test_swapped_images_need_only_the_parts_that_both_lenses_see() -> None:

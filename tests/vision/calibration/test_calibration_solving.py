@@ -156,7 +156,7 @@ def test_inconsistent_views_are_rejected() -> None:
         replace(each, right_px=each.right_px + rng.normal(0, 40, 2).astype("f4")) if i % 2 else each
         for i, each in enumerate(found)
     ]
-    assert "The views are inconsistent: the best reprojection error is" in refused(spoiled)
+    assert "The photos are inconsistent: the best reprojection error is" in refused(spoiled)
 
 
 def fisheye_views(

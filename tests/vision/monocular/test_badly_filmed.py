@@ -78,7 +78,7 @@ def test_no_size_comes_with_a_reason(
 
 
 def test_tag_that_is_cut_off_is_an_error_with_a_remedy(tmp_path: Path, loop: Frames) -> None:
-    with pytest.raises(VideoError, match="all of its tag in the picture"):
+    with pytest.raises(VideoError, match="all of its tag in the frame"):
         scan(tmp_path, BADLY_FILMED["tag-cut-off"](loop[:10]))
 
 

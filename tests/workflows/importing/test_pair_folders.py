@@ -348,7 +348,7 @@ def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
 
 def test_simulated_folder_rejects_recorded_pairs(tmp_path: Path, folder: Path) -> None:
     with open_store(tmp_path / "demo", DataKind.SIMULATED) as demo:
-        with pytest.raises(StorageError, match="simulated captures"):
+        with pytest.raises(StorageError, match="simulated photos"):
             run(demo, folder, FakeAnalyst())
         assert captures(demo) == [] and list(demo.objects.iter_paths()) == []
 

@@ -179,7 +179,7 @@ def test_tag_size_goes_with_its_import_and_is_corrected_in_setup(phone: Phone) -
         setup = WalkSetup(store, lambda: FIRST)
         setup.choose_block("North")
         message = setup.set_setting(Setting.TAG_SIZE_MM, 1.05 * TAG_SIZE_MM)
-    assert "2 scans" in message and "+5.0%" in message
+    assert "2 loops" in message and "+5.0%" in message
     assert phone.list_sizes()[FIRST, 8] == pytest.approx([1.05 * e for e in before[FIRST, 8]], 1e-3)
 
 

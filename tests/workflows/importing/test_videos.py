@@ -135,7 +135,7 @@ def test_one_way_arc_gets_five_views(tmp_path: Path) -> None:
 def test_cluster_with_few_views_is_reported(tmp_path: Path, capsys: Capture) -> None:
     video = write_video(tmp_path / "walk.avi", read_frames(DEMO, 0, 11))
     assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.OK
-    assert "With only 1 usable view" in capsys.readouterr().out
+    assert "With only 1 usable photo" in capsys.readouterr().out
 
 
 def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys: Capture) -> None:
@@ -144,7 +144,7 @@ def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys
         import_route(store, store.ensure_block(BlockCreated("North")), route)
     video = cut_short(tmp_path / "walk.mp4", 0.1)
     assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.BAD_INPUT
-    assert "Tag 8 has no pass, because it is not on the block's route." in capsys.readouterr().err
+    assert "Tag 8 has no loop, because it is not on the block's route." in capsys.readouterr().err
 
 
 def test_import_stops_if_the_halves_are_no_stereo_pair(tmp_path: Path) -> None:

@@ -42,7 +42,7 @@ def grab(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Capture stereo pairs into a folder.
+    """Take stereo photos, and write them to a folder.
 
     Args:
         out: The folder, created if necessary.
