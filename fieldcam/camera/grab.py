@@ -96,8 +96,7 @@ def _check_pairing(pair: StereoPair) -> ReasonCode | None:
         as_gray(pair.left), as_gray(pair.right), get_central_region(*pair.size_px), is_raw=True
     )
     offset_px = np.array([MAX_CENTER_OFFSET * pair.size_px[0], 0])
-    finding = judge_pairing(replace(matches, shifts_px=matches.shifts_px + offset_px))
-    return None if finding is None else finding[1].code
+    return judge_pairing(replace(matches, shifts_px=matches.shifts_px + offset_px))
 
 
 def _write_pair(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int) -> CaptureFile:

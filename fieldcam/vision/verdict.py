@@ -1,5 +1,7 @@
 """The verdict on a capture: ACCEPT, CONFIRM or RETAKE, with its reasons.
 
+`judge` runs independent checks, each of which yields findings. The verdict is the most severe one.
+
 Thresholds come from photographs and from good pairs degraded in image space. They never come from
 the simulator's faults, which are used to evaluate the verdict.
 
@@ -11,7 +13,8 @@ its scan to decide. The result only points out the traces of a missed fruitlet: 
 a detection that could not be sized, or a fruitlet outside every cluster.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from statistics import median
 
 import numpy as np
@@ -39,12 +42,14 @@ from fieldcam.vision.calibration.drift import (
 )
 from fieldcam.vision.quality import MIN_FOUND, PatchMatches, PhotoEvidence, Quality
 
-Finding = tuple[Status, Reason]
+# Fruit that may have been missed.
 REACH_MM = 45.0
 """The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
 DEPTH_REACH_MM = 35.0
 MAX_UNSIZED_FRACTION = 0.5
 AROUND_PX = 4
+
+# The alignment of the two images.
 DRIFT_ROWS_PX, BAD_DRIFT_ROWS_PX = 1.2, 2.0
 BAD_DRIFT_SIZE = 0.03
 """The size error above which, like `BAD_DRIFT_ROWS_PX`, a result is unreliable.
@@ -63,7 +68,8 @@ NEAR_FACTOR = 1.5
 """A match is near within this multiple of the working range. Motion hardly shifts the others."""
 SWAPPED_FRACTION = 0.7
 MISPAIRED_SPREAD_PX = 4.0
-DRIFT_TEXT = "The cameras have shifted. Recalibrate with `fieldcam calibrate`."
+
+# The exposure and the blur.
 MIN_FRUIT_BRIGHTNESS = 30.0
 """The gray level below which noise spoils the outlines. In real flash photos, fruit has 72 to 183.
 """
@@ -76,6 +82,8 @@ MAX_CLIPPED_AROUND = 0.3
 MAX_TAG_BLUR_PX = 2.1
 """The limit at `USUAL_PX_PER_MM`. A closer cluster tolerates more pixels."""
 MAX_EDGE_BLUR_PX = 2.2
+
+# The cluster in the image.
 MIN_DEPTH = 0.4
 BORDER_MM = 5.0
 """A fruitlet closer to the border may have neighbors outside the image."""
@@ -86,19 +94,80 @@ CLUSTER_MM = 65.0
 """The maximum distance of a fruitlet from its tag's center."""
 
 
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """One problem of a capture, and the verdict that it alone would give."""
+
+    status: Status
+    reason: Reason
+
+
 def retake(code: ReasonCode, text: str) -> Finding:
     """Return a finding that requires a new capture."""
-    return Status.RETAKE, Reason(code, text)
+    return Finding(Status.RETAKE, Reason(code, text))
 
 
 def warn(code: ReasonCode, text: str) -> Finding:
     """Return a finding that gives the verdict CONFIRM."""
-    return Status.CONFIRM, Reason(code, text)
+    return Finding(Status.CONFIRM, Reason(code, text))
 
 
 NO_DEPTH = retake(
     ReasonCode.NO_DEPTH, "No depth was measured. Wipe both lenses and retake the photo."
 )
+SWAPPED = retake(
+    ReasonCode.SWAPPED_CAMERAS,
+    "The left and right cameras are swapped. Check the file names or camera.toml, or recalibrate.",
+)
+OTHER_CAMERA = warn(
+    ReasonCode.OTHER_CAMERA, "The calibration is for another camera. Run `fieldcam calibrate`."
+)
+ALREADY_RECTIFIED = warn(
+    ReasonCode.ALREADY_RECTIFIED,
+    "The images look rectified already and were used as they are. This calibration is for raw"
+    " frames, so record those, or use the calibration of the rectified images.",
+)
+DRIFT_TEXT = "The cameras have shifted. Recalibrate with `fieldcam calibrate`."
+
+
+def judge(evidence: PhotoEvidence) -> Verdict:
+    """Compute the verdict on a capture, with every reason that applies.
+
+    There are two exceptions. Calibration drift cannot be measured in a badly exposed or blurred
+    image, which is a RETAKE in any case. And missing depth is not reported if the camera's setup
+    explains it, because its remedy would not help.
+
+    Args:
+        evidence: The measurements of one stereo pair.
+
+    Returns:
+        The most severe status. Causes are listed before their consequences.
+    """
+    torn = list(_judge_completeness(evidence))
+    light = list(_judge_image_quality(evidence))
+    findings = [*torn, *light]
+    stereo = _judge_stereo(evidence, degraded=bool(light))
+    if stereo is not None:
+        findings.append(stereo)
+    if evidence.other_camera:
+        findings.append(OTHER_CAMERA)
+    if evidence.was_rectified:
+        findings.append(ALREADY_RECTIFIED)
+    if evidence.expectation.untagged:
+        findings += _judge_untagged(evidence)
+    else:
+        findings += _judge_tag(evidence, degraded=bool(torn or light))
+        findings += _judge_fruit(evidence)
+
+    is_mispaired = stereo is not None and stereo.reason.code is ReasonCode.MISPAIRED
+    if stereo == SWAPPED or (is_mispaired and _is_synchronized(evidence)):
+        findings = [finding for finding in findings if finding != NO_DEPTH]
+
+    if not findings:
+        return Verdict(Status.ACCEPT)
+    needs_retake = any(finding.status is Status.RETAKE for finding in findings)
+    reasons = tuple(finding.reason for finding in findings)
+    return Verdict(Status.RETAKE if needs_retake else Status.CONFIRM, reasons)
 
 
 def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
@@ -116,10 +185,18 @@ def find_uncertain_spots(evidence: PhotoEvidence) -> tuple[PointPx, ...]:
     target = evidence.target
     if not target:
         return ()
-    faint = [p for p in evidence.faint_px if _is_near_target(p, _range_at(evidence, p), evidence)]
-    unsized = [f.center_px for f in _find_unsized(target)]
-    others = (f for f in evidence.fruitlets if not f.in_target)
-    apart = [f.center_px for f in others if _is_near_target(f.center_px, f.range_mm, evidence)]
+    faint = [
+        position
+        for position in evidence.faint_px
+        if _is_near_target(position, _range_at(evidence, position), evidence)
+    ]
+    unsized = [fruitlet.center_px for fruitlet in _find_unsized(target)]
+    apart = [
+        fruitlet.center_px
+        for fruitlet in evidence.fruitlets
+        if not fruitlet.in_target
+        and _is_near_target(fruitlet.center_px, fruitlet.range_mm, evidence)
+    ]
     return (*faint, *unsized, *apart)
 
 
@@ -131,7 +208,7 @@ def lacks_only_depth(fruitlet: Detection) -> bool:
 def _find_unsized(target: Sequence[Detection]) -> list[Detection]:
     """Return the target's fruitlets whose missing size suggests a detection problem.
 
-    These are the ones with a bad outline, or all unsized ones if their share exceeds
+    These are the ones with a bad outline, or all unsized ones if their fraction exceeds
     `MAX_UNSIZED_FRACTION`.
     """
     without = [f for f in target if f.diameter_mm is None]
@@ -168,52 +245,58 @@ def _cluster_range_mm(target: tuple[Detection, ...], tag: TagPose | None) -> flo
     return None if tag is None else tag.range_mm
 
 
-SWAPPED = retake(
-    ReasonCode.SWAPPED_CAMERAS,
-    "The left and right cameras are swapped. Check the file names or camera.toml, or recalibrate.",
-)
-MISPAIRED = retake(
-    ReasonCode.MISPAIRED, "The left and right images are out of sync. Retake the photo."
-)
-WRONG_CALIBRATION_TEXT = (
-    "The two images do not fit the calibration. Use this camera's own file, or recalibrate."
-)
-
-
-def judge_stereo(evidence: PhotoEvidence, degraded: bool) -> Iterator[Finding]:
+def _judge_stereo(evidence: PhotoEvidence, degraded: bool) -> Finding | None:
     """Check that the images are in order, synchronized and consistent with the calibration.
 
-    If the images are `degraded`, they are too poor for patch matching.
+    The tag decides if both images show it, and otherwise matched patches do. `degraded` images are
+    too poor for patch matching, and their light bleed and blur can shift the tag's corners as a
+    calibration drift would.
     """
-    if evidence.tag is not None and evidence.right_tag is not None:
-        match = (evidence.tag, evidence.right_tag)
-        if tag_disparity_px(match) < 0:
-            yield SWAPPED
-        elif (evidence.tag.range_mm or 0.0) in evidence.calibration.working_range:
-            # Light bleed and blur alone can shift the tag's corners.
-            found = _judge_stereo_by_tag(evidence, match)
-            yield from (f for f in found if f[1].code is ReasonCode.MISPAIRED or not degraded)
-    elif not degraded:
-        yield from _judge_stereo_by_patches(evidence)
+    if evidence.tag is None or evidence.right_tag is None:
+        return None if degraded else _judge_stereo_by_patches(evidence)
+    match = (evidence.tag, evidence.right_tag)
+    if tag_disparity_px(match) < 0:
+        return SWAPPED
+    if (evidence.tag.range_mm or 0.0) not in evidence.calibration.working_range:
+        return None
+    finding = _judge_stereo_by_tag(evidence, match)
+    if finding is not None and degraded and finding.reason.code is ReasonCode.CALIBRATION_DRIFT:
+        return None
+    return finding
 
 
-def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Iterator[Finding]:
-    """Yield findings of calibration drift or mismatched images, from the tag in both."""
+def _is_synchronized(evidence: PhotoEvidence) -> bool:
+    """Return whether both images are halves of one intact frame, and so of the same moment."""
+    return evidence.is_one_frame and not evidence.torn
+
+
+def _explain_mismatch(evidence: PhotoEvidence) -> str:
+    """Return the likely reason why the two images do not fit each other, with its remedy."""
+    if _is_synchronized(evidence):
+        return (
+            "The two images do not fit the calibration. Use this camera's own file, or recalibrate."
+        )
+    return "The left and right images are out of sync. Retake the photo."
+
+
+def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Finding | None:
+    """Check for calibration drift or mismatched images, from the tag in both."""
     rows_px = row_disagreement_px(match)
-    error = evidence.tag_size_error
-    size = compute_excess_size_error(error)
-    resized = error is None or abs(remove_size_bias(error)) > MOVED_SIZE
-    moved = resized or evidence.quality.matches.has_vertical_parallax
-    far_off = rows_px > MISPAIRED_ROWS_PX or size > MISPAIRED_SIZE
-    card = ""
-    if rows_px <= DRIFT_ROWS_PX and error is not None:
-        card = _format_tag_size_hint(error, evidence.tag_size_mm)
-    if far_off or (rows_px > DRIFT_ROWS_PX and moved):
-        yield retake(ReasonCode.MISPAIRED, card + MISPAIRED[1].text)
-    elif rows_px > BAD_DRIFT_ROWS_PX or size > BAD_DRIFT_SIZE:
-        yield retake(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
-    elif rows_px > DRIFT_ROWS_PX or size > DRIFT_SIZE:
-        yield warn(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
+    size_error = evidence.tag_size_error
+    excess_size_error = compute_excess_size_error(size_error)
+    is_resized = size_error is None or abs(remove_size_bias(size_error)) > MOVED_SIZE
+    has_moved = is_resized or evidence.quality.matches.has_vertical_parallax
+    is_far_off = rows_px > MISPAIRED_ROWS_PX or excess_size_error > MISPAIRED_SIZE
+    hint = ""
+    if rows_px <= DRIFT_ROWS_PX and size_error is not None:  # The tag may only be misprinted.
+        hint = _format_tag_size_hint(size_error, evidence.tag_size_mm)
+    if is_far_off or (rows_px > DRIFT_ROWS_PX and has_moved):
+        return retake(ReasonCode.MISPAIRED, hint + _explain_mismatch(evidence))
+    if rows_px > BAD_DRIFT_ROWS_PX or excess_size_error > BAD_DRIFT_SIZE:
+        return retake(ReasonCode.CALIBRATION_DRIFT, hint + DRIFT_TEXT)
+    if rows_px > DRIFT_ROWS_PX or excess_size_error > DRIFT_SIZE:
+        return warn(ReasonCode.CALIBRATION_DRIFT, hint + DRIFT_TEXT)
+    return None
 
 
 def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
@@ -225,8 +308,8 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
     )
 
 
-def _judge_stereo_by_patches(evidence: PhotoEvidence) -> Iterator[Finding]:
-    """Yield findings of swapped, mismatched or misaligned images, from matched patches."""
+def _judge_stereo_by_patches(evidence: PhotoEvidence) -> Finding | None:
+    """Check for swapped, mismatched or misaligned images, from matched patches."""
     matches = evidence.quality.matches
     camera = evidence.calibration
     # Close up, leaves look so different to the two cameras that most patches match wrongly or not
@@ -234,91 +317,36 @@ def _judge_stereo_by_patches(evidence: PhotoEvidence) -> Iterator[Finding]:
     near = matches.shifts_px[:, 0] > camera.disparity_px(NEAR_FACTOR * camera.working_range.far_mm)
     aligned = np.abs(matches.shifts_px[near, 1]) < ALIGNED_ROWS_PX
     if aligned.sum() >= max(MIN_ALIGNED, MIN_ALIGNED_FRACTION * len(aligned)):
-        return
-    if (out_of_order := judge_pairing(matches)) is not None:
-        yield out_of_order
-    elif (
-        matches.searched < MIN_MATCHES or matches.rows_px is None or matches.rows_spread_px is None
-    ):
-        return
-    elif abs(matches.rows_px) > MISPAIRED_ROWS_PX or matches.rows_spread_px > MISPAIRED_SPREAD_PX:
-        yield MISPAIRED
-    elif abs(matches.rows_px) > BAD_DRIFT_ROWS_PX:
-        nearer = matches.has_vertical_parallax
-        yield MISPAIRED if nearer else retake(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
-    elif abs(matches.rows_px) > DRIFT_ROWS_PX:
-        yield warn(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+        return None
+
+    mismatch = retake(ReasonCode.MISPAIRED, _explain_mismatch(evidence))
+    if (code := judge_pairing(matches)) is not None:
+        return SWAPPED if code is ReasonCode.SWAPPED_CAMERAS else mismatch
+    if matches.searched < MIN_MATCHES or matches.rows_px is None or matches.rows_spread_px is None:
+        return None
+    rows_px = abs(matches.rows_px)
+    if rows_px > MISPAIRED_ROWS_PX or matches.rows_spread_px > MISPAIRED_SPREAD_PX:
+        return mismatch
+    if rows_px > BAD_DRIFT_ROWS_PX and matches.has_vertical_parallax:
+        return mismatch
+    if rows_px > BAD_DRIFT_ROWS_PX:
+        return retake(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+    if rows_px > DRIFT_ROWS_PX:
+        return warn(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+    return None
 
 
-def judge_pairing(matches: PatchMatches) -> Finding | None:
+def judge_pairing(matches: PatchMatches) -> ReasonCode | None:
     """Check an unrectified pair for swapped or unsynchronized images.
 
     Returns:
-        `SWAPPED`, `MISPAIRED`, or None if the pair is fine or has too little texture.
+        SWAPPED_CAMERAS, MISPAIRED, or None if the pair is fine or has too little texture.
     """
     if matches.searched < MIN_MATCHES:
         return None
     if matches.matched_fraction < MIN_FOUND:
-        return MISPAIRED
-    return SWAPPED if matches.swapped_fraction > SWAPPED_FRACTION else None
-
-
-OTHER_CAMERA = warn(
-    ReasonCode.OTHER_CAMERA, "The calibration is for another camera. Run `fieldcam calibrate`."
-)
-ALREADY_RECTIFIED = warn(
-    ReasonCode.ALREADY_RECTIFIED,
-    "The images look rectified already and were used as they are. This calibration is for raw"
-    " frames, so record those, or use the calibration of the rectified images.",
-)
-
-
-def judge(evidence: PhotoEvidence) -> Verdict:
-    """Compute the verdict on a capture, with every reason that applies.
-
-    No finding hides another. The exception is the stereo alignment, which cannot be measured in a
-    badly exposed or blurred image; such an image is a RETAKE in any case.
-
-    Args:
-        evidence: The measurements of one stereo pair.
-
-    Returns:
-        The most severe status. Causes are listed before their consequences.
-    """
-    torn = list(_judge_completeness(evidence))
-    light = list(_judge_image_quality(evidence))
-    findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
-    if evidence.other_camera:
-        findings.append(OTHER_CAMERA)
-    if evidence.was_rectified:
-        findings.append(ALREADY_RECTIFIED)
-    if evidence.expectation.untagged:
-        findings += _judge_untagged(evidence)
-    else:
-        findings += [*_judge_tag(evidence, degraded=bool(torn or light)), *_judge_fruit(evidence)]
-    return combine_findings(_remove_useless_retakes(findings, evidence))
-
-
-def _remove_useless_retakes(
-    findings: Sequence[Finding], evidence: PhotoEvidence
-) -> Iterator[Finding]:
-    """Drop or reword the advice to retake a photo if the camera's setup is at fault."""
-    codes = {reason.code for _, reason in findings}
-    is_miscalibrated = ReasonCode.MISPAIRED in codes and evidence.is_one_frame and not evidence.torn
-    for status, reason in findings:
-        if is_miscalibrated and reason.code is ReasonCode.MISPAIRED:
-            text = reason.text.replace(MISPAIRED[1].text, WRONG_CALIBRATION_TEXT)
-            yield status, Reason(reason.code, text)
-        elif reason != NO_DEPTH[1] or not (is_miscalibrated or ReasonCode.SWAPPED_CAMERAS in codes):
-            yield status, reason
-
-
-def combine_findings(findings: Iterable[Finding]) -> Verdict:
-    """Combine findings into a verdict that has the most severe status and all reasons."""
-    found = tuple(findings)
-    statuses = {status for status, _ in found}
-    worst = (s for s in (Status.RETAKE, Status.CONFIRM) if s in statuses)
-    return Verdict(next(worst, Status.ACCEPT), tuple(reason for _, reason in found))
+        return ReasonCode.MISPAIRED
+    return ReasonCode.SWAPPED_CAMERAS if matches.swapped_fraction > SWAPPED_FRACTION else None
 
 
 def _judge_completeness(evidence: PhotoEvidence) -> Iterator[Finding]:

@@ -107,7 +107,7 @@ def test_point_in_an_analyzed_pair_is_measured(blind: Pipeline, capture: Simulat
         assert measured is not None and measured.in_target and measured.flags == (Flag.MANUAL,)
         assert measured.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.05)
     assert blind.measure_at(pair, result, (770, 570)) is None
-    swapped = replace(result, verdict=Verdict(Status.RETAKE, (SWAPPED[1],)))
+    swapped = replace(result, verdict=Verdict(Status.RETAKE, (SWAPPED.reason,)))
     for unusable, point_px in ((result, (-5, 5)), (swapped, (770, 570))):
         with pytest.raises(InputError):
             blind.measure_at(pair, unusable, point_px)

@@ -27,7 +27,7 @@ def test_the_papers_camera_keeps_its_range() -> None:
 def test_every_camera_has_a_range_toward_which_the_advice_leads(camera: Calibration) -> None:
     def judge(fraction: float) -> list[ReasonCode]:
         range_mm = camera.working_range.interpolate_mm(fraction)
-        return [reason.code for _, reason in judge_range("tag", range_mm, camera)]
+        return [finding.reason.code for finding in judge_range("tag", range_mm, camera)]
 
     assert [judge(each) for each in (-0.1, 0.01, 0.99, 1.1)] == [
         [ReasonCode.TOO_NEAR], [], [], [ReasonCode.TOO_FAR],
