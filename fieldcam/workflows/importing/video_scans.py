@@ -20,7 +20,7 @@ from fieldcam.types import DetectionRef, Expectation, Reason, ReasonCode, SavedC
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
-from fieldcam.workflows.importing.requests import ImportRequest, Outcome
+from fieldcam.workflows.importing.requests import ImportReport, ImportRequest, Outcome
 from fieldcam.workflows.importing.run import run_import
 
 UNTAGGED_HINT = "Film each cluster with all of its tag in the frame."
@@ -55,8 +55,12 @@ class _LocalService:
     def submit(
         self, saved: SavedCapture, expectation: Expectation, **_: bool
     ) -> Future[EncodedResult]:
+        """Analyze a capture at once, and return a finished future."""
+        # An import stores the JSON. It rounds the depths, so the result is parsed back from it,
+        # as a worker's reply is. `scan` and `import` then agree.
+        content = dump_json(self.analyzer.analyze(saved, expectation))
         future = Future[EncodedResult]()
-        future.set_result(parse_result(dump_json(self.analyzer.analyze(saved, expectation))))
+        future.set_result(parse_result(content))
         return future
 
 
@@ -78,30 +82,50 @@ def scan_clusters(
         raise VideoError(f"{file.name} shows no loop. {file.reason}", hint)
     for note in file.notes:
         warn(note)
+    scans = _list_scans(report)
+    for tag_id, views in _group_views_by_tag(report).items():
+        scans[tag_id] = _add_views(scans[tag_id], views, analyzer)
+    return [scans[tag_id] for tag_id in sorted(scans)]
+
+
+def _list_scans(report: ImportReport) -> dict[int, VideoScan]:
+    """Return a scan without views for each tag of an import, with the flaw of its passes."""
     scans = {
         retake.tag_id: VideoScan(retake.tag_id, retake.day, flaw=retake.reason)
         for retake in report.retakes
     }
-    by_tag: dict[int, dict[View, SavedCapture]] = {}
     for row in report.rows:
         tag_id = row.strip.tag_id
         if row.outcome is Outcome.HELD:
             scans[tag_id] = VideoScan(tag_id, row.strip.day, flaw=TWO_LOOPS)
         elif row.outcome is not Outcome.KNOWN:
-            by_tag.setdefault(tag_id, {}).update(report.views[row.key])
             scans.setdefault(tag_id, VideoScan(tag_id, row.strip.day))
-    for tag_id, views in by_tag.items():
-        reconstruction = fuse_views(list(views))
-        shown = Counter(
-            observation.view
-            for landmark in reconstruction.target
-            for observation in landmark.observations
-        )
-        best = max(views, key=lambda view: shown[view])
-        photo = best, encode_png(analyzer.load_pair(views[best]).left)
-        close_ups = _cut_close_ups(analyzer, views, reconstruction.landmarks)
-        scans[tag_id] = replace(scans[tag_id], views=tuple(views), photo=photo, close_ups=close_ups)
-    return [scans[tag_id] for tag_id in sorted(scans)]
+    return scans
+
+
+def _group_views_by_tag(report: ImportReport) -> dict[int, dict[View, SavedCapture]]:
+    """Return the views of each tag's passes, except passes that were held back or are copies."""
+    by_tag: dict[int, dict[View, SavedCapture]] = {}
+    for row in report.rows:
+        if row.outcome not in (Outcome.HELD, Outcome.KNOWN):
+            by_tag.setdefault(row.strip.tag_id, {}).update(report.views[row.key])
+    return by_tag
+
+
+def _add_views(
+    scan: VideoScan, views: Mapping[View, SavedCapture], analyzer: CaptureAnalyzer
+) -> VideoScan:
+    """Return a scan with its views, and with the pictures that must outlive their files."""
+    reconstruction = fuse_views(list(views))
+    fruit_counts = Counter(
+        observation.view
+        for landmark in reconstruction.target
+        for observation in landmark.observations
+    )
+    fullest = max(views, key=lambda view: fruit_counts[view])
+    photo = fullest, encode_png(analyzer.load_pair(views[fullest]).left)
+    close_ups = _cut_close_ups(analyzer, views, reconstruction.landmarks)
+    return replace(scan, views=tuple(views), photo=photo, close_ups=close_ups)
 
 
 def _cut_close_ups(
