@@ -7,15 +7,25 @@ with orders. A live walk and the import of a video both drive it. Its rules are:
 - Previews stream at the last `Pace`, also while a photo is being saved. A view therefore counts
   where it was ordered, and its pass is reported as ended only after its outcome.
 - A pass keeps its tag. Only its end lets the machine follow another.
+
+Between passes, each preview is decided in this order (`_steer`):
+
+1. A steady aim at another cluster of the route makes that the current one.
+2. If the current cluster needs a pass, a steady aim within the working range starts one.
+3. Otherwise, if its list asks for a view from another direction, it gets one extra view.
+
+The state is grouped by lifetime. `_Flight` lasts for one photo, `_Sight` until the live preview
+is lost, `_Stay` until another cluster is current, and `_Attempts` for the whole walk.
 """
 
 import math
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 
 import numpy as np
+import numpy.typing as npt
 
 from fieldcam.camera.autocapture.orbit import (
     MOVED_PAN,
@@ -104,84 +114,135 @@ class PassEnded:
 Order = Pace | TakePhoto | MoveTo | AskAboutTag | PassStarted | PassEnded
 
 
+class _Mode(Enum):
+    """What the live preview does."""
+
+    OFF = auto()
+    MANUAL = auto()
+    """It guides the operator, who presses the shutter."""
+    AUTOMATIC = auto()
+
+
+@dataclass(slots=True)
+class _Walk:
+    """The walk's state, as `on_walk_changed` last reported it."""
+
+    route: WalkRoute
+    analyzing: frozenset[int] = frozenset()
+    """The tags whose new views await their results. The machine adds its own until then."""
+    is_complete: bool = False
+    """Whether the current scan has an outcome, and needs and awaits no view."""
+
+
+@dataclass(slots=True)
+class _Flight:
+    """A photo that was ordered and has no outcome yet."""
+
+    photo: TakePhoto
+    view: PendingView | None
+    """Where it was ordered, if the camera was following its cluster."""
+    saving_since_s: float = math.inf
+    """The time of the first preview after the order, or infinity until then."""
+
+
+@dataclass(slots=True)
+class _Sight:
+    """Where the camera points and how it has moved, as far as the live preview shows."""
+
+    aim: Aim = field(default_factory=Aim)
+    has_tag_poses: bool = False
+    """Whether previews arrive with a calibration, so that tags have poses."""
+    orbit: Orbit | None = None
+    """The path around the current cluster, while the camera is there."""
+    selector: ViewSelector | None = None
+    """The pass that is under way."""
+    extra_view: ExtraView | None = None
+    """The guidance to the scan's extra view, which is a single view after a pass."""
+
+    def is_at(self, tag_id: int | None) -> bool:
+        """Return whether the camera is following a cluster."""
+        return self.orbit is not None and self.orbit.tag_id == tag_id
+
+
+@dataclass(slots=True)
+class _Stay:
+    """The current cluster, and what has happened since it became the current one."""
+
+    tag_id: int | None = None
+    """Its tag, or None if there is none, as before a new tag is read."""
+    listed: FruitletList = field(default_factory=FruitletList)
+    has_tried: bool = False
+    """Whether it has had a complete pass or a deliberate photo since the camera came to it."""
+    has_just_finished: bool = False
+    """Whether its scan has become complete."""
+    failures: int = 0
+    """The number of photos in a row that failed."""
+
+
+@dataclass(slots=True)
+class _Attempts:
+    """What limits the automatic photos of one cluster."""
+
+    passes: int = 0
+    """The number of complete passes, which is at most `MAX_PASSES` without a press."""
+    extra_views: int = 0
+    """The number of views since the last pass."""
+    is_closed: bool = False
+    """Whether the operator has confirmed its list, or called it bare."""
+
+
+@dataclass(slots=True)
+class _SpecialTags:
+    """The clusters that are treated specially for a while. Each is None if there is none."""
+
+    left: int | None = None
+    """The camera pointed at it when a key led away, so a key can lead back to the tree."""
+    dismissed: int | None = None
+    """The operator left it with a key. It is ignored until the camera points elsewhere."""
+    retaking: int | None = None
+    """The operator discarded its pass. It needs another, whatever its list says."""
+    asked: int | None = None
+    """It is another block's. The operator is not asked again until they come to a cluster."""
+
+
 class CaptureMachine:
     """The state machine of the camera and the hands-free walk, for one thread at a time."""
 
     def __init__(self, route: WalkRoute) -> None:
-        self._orders: list[Order] = []
-        """The orders that `pop_orders` has not yielded yet."""
-
-        # A copy of the walk's state, which `on_walk_changed` updates.
-        self._route = route
-        self._tag_id: int | None = None
-        """The current cluster's tag, or None if there is none, as before a new tag is read."""
-        self._listed = FruitletList()
-        """The current cluster's fruitlet list."""
-        self._analyzing = frozenset[int]()
-        """The tags whose new views await their results."""
-        self._is_complete = False
-        """Whether the current scan has an outcome, and needs and awaits no view."""
-        self._has_just_finished = False
-        """Whether it has become complete since the operator came to its cluster."""
         self.is_at_cluster = False
         """Whether the current cluster is the last one that the camera has pointed at."""
-        self._left_tag: int | None = None
-        """The last cluster that the camera had pointed at when a key led away from it."""
         self.foreign_tags = frozenset[int]()
         """The tags of other blocks, to which the camera does not lead."""
+        self._walk = _Walk(route)
+        self._stay = _Stay()
+        self._attempts = defaultdict[int | None, _Attempts](_Attempts)
+        self._special = _SpecialTags()
 
-        # The camera and its photos.
         self._camera = CameraState.OPENING
-        self._is_pressed = False
-        """Whether the operator pressed the shutter, and that photo is not ordered yet."""
-        self._pan_since_press = np.zeros(2)
-        self.in_flight: TakePhoto | None = None
-        """The photo that was ordered and has no outcome yet."""
-        self._pending: PendingView | None = None
-        """Where that photo was ordered, if the camera was following its cluster."""
-        self._saving_since_s = math.inf
-        """The time of the first preview after that order, or infinity until then."""
-        self._failures = 0
-        """The number of photos in a row that failed."""
+        self._press_pan: npt.NDArray[np.float64] | None = None
+        """The pan since a press of the shutter whose photo is not ordered yet, or else None."""
+        self._flight: _Flight | None = None
 
-        # The live preview.
-        self._is_live = False
-        """Whether the live preview is on."""
-        self._is_automatic = False
-        """Whether photos are taken without a press once the aim is good."""
-        self._pace = Pace.OFF
-        """The last one that was ordered."""
-        self._has_tag_poses = False
-        """Whether previews arrive with a calibration, so that tags have poses."""
+        self._mode = _Mode.OFF
+        self._sight = _Sight()
         self._missed_previews = 0
         """The number of previews in a row that had no frame."""
 
-        # The camera's movement.
-        self._aim = Aim()
-        self._orbit: Orbit | None = None
-        """The path around the current cluster, while the camera is there."""
-        self._pass: ViewSelector | None = None
-        """The pass that is under way."""
-        self._extra_view: ExtraView | None = None
-        """The guidance to the scan's extra view, which is a single view after a pass."""
-        self._has_tried = False
-        """Whether this stay at a cluster has had a complete pass or a deliberate photo."""
-
-        # Each cluster's history. These accept None, so that `_tag_id` needs no check before use.
-        self._passes_by_tag = Counter[int | None]()
-        self._extra_views_by_tag = Counter[int | None]()
-        self._closed: set[int | None] = set()
-        """The tags whose list the operator has confirmed, or called bare."""
-
-        # Clusters that are treated specially for a while. Each is None if there is no such cluster.
-        self._dismissed: int | None = None
-        """The tag that the operator left with a key, while the camera still points at it."""
-        self._retaking: int | None = None
-        """The tag whose pass the operator discarded, until the next one has begun."""
-        self._asked: int | None = None
-        """The foreign tag that the operator was asked about, until they come to a cluster."""
+        self._orders: list[Order] = []
+        """The orders that `pop_orders` has not yielded yet."""
+        self._pace = Pace.OFF
+        """The last one that was ordered."""
 
     # What the machine knows.
+
+    @property
+    def in_flight(self) -> TakePhoto | None:
+        """The photo that was ordered and has no outcome yet."""
+        return None if self._flight is None else self._flight.photo
+
+    @property
+    def _is_pressed(self) -> bool:
+        return self._press_pan is not None
 
     @property
     def camera(self) -> CameraState:
@@ -191,12 +252,12 @@ class CaptureMachine:
     @property
     def passing(self) -> int | None:
         """The tag of the pass that is under way, or None."""
-        return None if self._pass is None else self._pass.orbit.tag_id
+        return None if self._sight.selector is None else self._sight.selector.orbit.tag_id
 
     @property
     def is_pass_incomplete(self) -> bool:
         """Whether a pass is under way that would be interrupted if it ended now."""
-        return self._pass is not None and not self._pass.is_complete
+        return self._sight.selector is not None and not self._sight.selector.is_complete
 
     @property
     def subject(self) -> int | None:
@@ -205,11 +266,13 @@ class CaptureMachine:
         The cluster that the camera is circling counts even if its tag is hidden, during a pass or
         until the camera pans away. Otherwise it is the tag at the center of the preview.
         """
-        orbit = self._orbit
-        if orbit is not None and not orbit.is_suspended and (self._pass or not orbit.has_panned):
-            return orbit.tag_id
-        aimed = self._aim.seen.aimed
-        return aimed.id if aimed is not None and self._has_tag_poses else None
+        sight = self._sight
+        if sight.orbit is not None and not sight.orbit.is_suspended:
+            is_circling = sight.selector is not None or not sight.orbit.has_panned
+            if is_circling:
+                return sight.orbit.tag_id
+        aimed = sight.aim.seen.aimed
+        return aimed.id if aimed is not None and sight.has_tag_poses else None
 
     @property
     def role(self) -> PhotoRole:
@@ -218,12 +281,12 @@ class CaptureMachine:
         The first view of a pass starts a new one. Any other photo joins the last pass if the live
         preview is tracking tags, unless that pass is an earlier attempt that left the scan unknown.
         """
-        if self._pass is not None and not self._pass.views:
+        if self._sight.selector is not None and not self._sight.selector.views:
             return PhotoRole.STARTS_PASS
-        is_first_try = self._pass is None and not self._has_tried
-        if is_first_try and self._route.get_state(self._tag_id).is_due:
+        is_first_try = self._sight.selector is None and not self._stay.has_tried
+        if is_first_try and self._walk.route.get_state(self._stay.tag_id).is_due:
             return PhotoRole.SINGLE
-        return PhotoRole.JOINS_PASS if self._has_tag_poses else PhotoRole.SINGLE
+        return PhotoRole.JOINS_PASS if self._sight.has_tag_poses else PhotoRole.SINGLE
 
     @property
     def is_pressed_for_next(self) -> bool:
@@ -232,8 +295,8 @@ class CaptureMachine:
         It does if the current scan has just become complete, and either no preview shows the aim
         or the operator has confirmed its list.
         """
-        is_confirmed = self._tag_id in self._closed
-        return self._has_just_finished and (is_confirmed or not self._has_tag_poses)
+        is_confirmed = self._attempts[self._stay.tag_id].is_closed
+        return self._stay.has_just_finished and (is_confirmed or not self._sight.has_tag_poses)
 
     @property
     def _is_waiting_for_list(self) -> bool:
@@ -241,11 +304,12 @@ class CaptureMachine:
 
         The wait ends when the camera moves at that cluster, or has left it and sees any tag.
         """
-        if self._pass is not None or self._tag_id not in self._analyzing:
+        sight = self._sight
+        if sight.selector is not None or self._stay.tag_id not in self._walk.analyzing:
             return False
-        if self._orbit is None or self._orbit.is_suspended:
-            return not self._aim.seen.tags
-        return self._orbit.has_stopped and not self._orbit.has_panned
+        if sight.orbit is None or sight.orbit.is_suspended:
+            return not sight.aim.seen.tags
+        return sight.orbit.has_stopped and not sight.orbit.has_panned
 
     @property
     def is_busy(self) -> bool:
@@ -262,11 +326,10 @@ class CaptureMachine:
         They say whether the scan has had its one extra view and all results are in, so that it gets
         no more views, and otherwise how to move from here to that extra view.
         """
-        is_analyzed = self._tag_id not in self._analyzing and self._pass is None
-        has_extra_view = self._extra_views_by_tag[self._tag_id] > 0 and is_analyzed
-        return ScanAdvice(
-            has_extra_view, None if self._extra_view is None else self._extra_view.move
-        )
+        is_analyzed = self._stay.tag_id not in self._walk.analyzing and self._sight.selector is None
+        has_extra_view = self._attempts[self._stay.tag_id].extra_views > 0 and is_analyzed
+        extra_view = self._sight.extra_view
+        return ScanAdvice(has_extra_view, None if extra_view is None else extra_view.move)
 
     def pop_orders(self) -> Iterator[Order]:
         """Yield and remove the queued orders, including any that are added while they are run.
@@ -276,10 +339,10 @@ class CaptureMachine:
         while True:
             is_camera_free = self._camera is CameraState.READY and self.in_flight is None
             if self._is_pressed and is_camera_free:
-                self._is_pressed = False
-                self._order_photo(TakePhoto(self._tag_id))
+                self._press_pan = None
+                self._order_photo(TakePhoto(self._stay.tag_id))
             pace = Pace.OFF
-            if self._is_live:
+            if self._mode is not _Mode.OFF:
                 pace = Pace.SLOW if self._is_waiting_for_list else Pace.FULL
             if pace is not self._pace:
                 self._pace = pace
@@ -297,55 +360,54 @@ class CaptureMachine:
             is_live: Whether to order previews.
             is_automatic: Whether to take photos without a press once the aim is good.
         """
-        self._is_live = is_live
-        self._is_automatic = is_automatic
-        if not (is_live and is_automatic):
-            self._end_pass()
         if not is_live:
+            self._mode = _Mode.OFF
             self._lose_sight()
+        elif is_automatic:
+            self._mode = _Mode.AUTOMATIC
+        else:
+            self._mode = _Mode.MANUAL
+            self._end_pass()
 
     def press(self) -> None:
         """Take one photo of the current cluster as soon as the camera can, unless it is lost.
 
         A press that must wait for an earlier photo is canceled if the aim moves on meanwhile.
         """
-        self._pan_since_press = np.zeros(2)
-        if self._orbit is not None and self._orbit.is_suspended:
+        if self._sight.orbit is not None and self._sight.orbit.is_suspended:
             self._end_pass()  # The photo may show any cluster, so it must not be one of its views.
-            self._orbit = None
-        self._is_pressed = self._camera is not CameraState.LOST
+            self._sight.orbit = None
+        self._press_pan = None if self._camera is CameraState.LOST else np.zeros(2)
 
     def cancel_press(self) -> bool:
         """Cancel a press that has not reached the camera, and return whether there was one."""
         was_pressed = self._is_pressed
-        self._is_pressed = False
+        self._press_pan = None
         return was_pressed
 
     def close_scan(self, tag_id: int | None) -> None:
         """Stop taking automatic photos of a cluster, because the operator has finished it."""
-        self._closed.add(tag_id)
-        self._retaking = None
+        self._attempts[tag_id].is_closed = True
+        self._special.retaking = None
         if tag_id == self.passing:
             self._end_pass()
 
     def reopen_scan(self, tag_id: int | None) -> None:
         """Allow more photos of a cluster, because the operator rejected one or misses a fruit."""
         self._end_pass()
-        self._closed.discard(tag_id)
-        self._retaking = None
+        self._special.retaking = None
         # Count at most one pass, which leaves one of `MAX_PASSES`.
-        self._passes_by_tag[tag_id] = min(self._passes_by_tag[tag_id], 1)
-        self._extra_views_by_tag[tag_id] = 0
-        self._has_just_finished = False
-        self._failures = 0
+        self._attempts[tag_id] = _Attempts(passes=min(self._attempts[tag_id].passes, 1))
+        self._stay.has_just_finished = False
+        self._stay.failures = 0
         # The operator needs a moment to aim again, or to undo another step.
-        self._aim.steady_since_s = self._aim.time_s + SWITCH_S
+        self._sight.aim.steady_since_s = self._sight.aim.time_s + SWITCH_S
 
     def repeat_pass(self, tag_id: int) -> None:
         """Take another pass of a cluster, even if an earlier one is still valid."""
         self.reopen_scan(tag_id)
-        self._passes_by_tag[tag_id] = 0
-        self._retaking = tag_id
+        self._attempts[tag_id].passes = 0
+        self._special.retaking = tag_id
 
     # What happens elsewhere.
 
@@ -362,36 +424,36 @@ class CaptureMachine:
         """
         is_done = listed.next_step is NextStep.DONE and tag_id not in analyzing
         is_complete = is_done and route.get_state(tag_id).is_known
-        if tag_id != self._retaking:
-            self._retaking = None
-        if tag_id != self._tag_id:
-            if self.is_at_cluster:
-                self._left_tag = self._tag_id
-            is_revealed = self._tag_id is None and self.is_at_cluster  # By a photo of a new tag.
-            is_back = tag_id is not None and tag_id == self._left_tag
-            self.is_at_cluster = is_revealed or is_back
-            self._has_just_finished = False
-            self._failures = 0
-            if self._orbit is not None and self._orbit.tag_id != tag_id:
-                # A key chose another cluster. The camera's old aim must not lead back from there.
-                self._end_pass()
-                self._dismissed = self._orbit.tag_id
-                self._orbit = None
-            self._has_tried = False
-        elif is_complete != self._is_complete:
-            self._has_just_finished = is_complete
-        self._is_complete = is_complete
-        self._route = route
-        self._tag_id = tag_id
-        self._listed = listed
-        self._analyzing = analyzing
+        if tag_id != self._special.retaking:
+            self._special.retaking = None
+        if tag_id != self._stay.tag_id:
+            self._switch_cluster(tag_id)
+        elif is_complete != self._walk.is_complete:
+            self._stay.has_just_finished = is_complete
+        self._walk = _Walk(route, analyzing, is_complete)
+        self._stay.listed = listed
         self._plan_extra_view()
+
+    def _switch_cluster(self, tag_id: int | None) -> None:
+        """Follow the walk to a cluster that a key or a photo has chosen, and not the aim."""
+        if self.is_at_cluster:
+            self._special.left = self._stay.tag_id
+        is_revealed = self._stay.tag_id is None and self.is_at_cluster  # By a photo of a new tag.
+        is_back = tag_id is not None and tag_id == self._special.left
+        self.is_at_cluster = is_revealed or is_back
+        orbit = self._sight.orbit
+        if orbit is not None and orbit.tag_id != tag_id:
+            # The camera's old aim must not lead back from there.
+            self._end_pass()
+            self._special.dismissed = orbit.tag_id
+            self._sight.orbit = None
+        self._stay = _Stay(tag_id)
 
     def on_camera_changed(self, is_ready: bool) -> None:
         """Record that the camera was opened (`is_ready`) or is lost, which cancels a press."""
         self._camera = CameraState.READY if is_ready else CameraState.LOST
         if not is_ready:
-            self._is_pressed = False
+            self._press_pan = None
             self._lose_sight()
 
     def on_photo_finished(self, is_saved: bool) -> None:
@@ -400,13 +462,13 @@ class CaptureMachine:
         A saved photo is a view of the pass under way, which it may start or complete, or else an
         extra view. `MAX_FAILURES` failed photos in a row end the pass.
         """
-        assert self.in_flight is not None
-        self._failures = 0 if is_saved else self._failures + 1
+        assert self._flight is not None
+        self._stay.failures = 0 if is_saved else self._stay.failures + 1
         if is_saved:
-            self._count_photo(self.in_flight)
+            self._count_photo(self._flight.photo, self._flight.view)
         self.release_photo()
-        is_full = self._pass is not None and self._pass.is_full
-        if is_full or self._failures >= MAX_FAILURES:
+        is_full = self._sight.selector is not None and self._sight.selector.is_full
+        if is_full or self._stay.failures >= MAX_FAILURES:
             self._end_pass()
 
     def release_photo(self) -> None:
@@ -414,33 +476,35 @@ class CaptureMachine:
 
         A caller does this for a photo that was too late to be taken.
         """
-        if self._photo_pass is not None and self._photo_pass is not self._pass:
+        if self._photo_pass is not None and self._photo_pass is not self._sight.selector:
             self._report_end(self._photo_pass)
-        self.in_flight = None
-        self._pending = None
+        self._flight = None
 
     @property
     def _photo_pass(self) -> ViewSelector | None:
-        return None if self._pending is None else self._pending.selector
+        """The pass in which the photo in flight was ordered. It may have ended since."""
+        if self._flight is None or self._flight.view is None:
+            return None
+        return self._flight.view.selector
 
-    def _count_photo(self, photo: TakePhoto) -> None:
+    def _count_photo(self, photo: TakePhoto, view: PendingView | None) -> None:
         """Count the saved photo in flight as a view of its pass, or as an extra view."""
-        if photo.tag_id == self._tag_id:
+        if photo.tag_id == self._stay.tag_id:
             self.is_at_cluster = True
-            self._has_tried |= not photo.is_followed
+            self._stay.has_tried |= not photo.is_followed
         if self._photo_pass is None and photo.tag_id is not None:
-            self._analyzing |= {photo.tag_id}  # A preview may arrive before the walk says so.
-        if self._pending is None:
+            self._walk.analyzing |= {photo.tag_id}  # A preview may arrive before the walk says so.
+        if view is None:
             return
-        self._pending.record()
-        if self._photo_pass is not None:
-            if self._photo_pass.views == 1:
-                self._extra_views_by_tag[photo.tag_id] = 0
-                self._orders.append(PassStarted(self._pending.orbit.tag_id))
-            return
-        if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra view.
-            self._extra_views_by_tag[photo.tag_id] += 1
-        self._extra_view = None
+        view.record()
+        attempts = self._attempts[photo.tag_id]
+        if view.selector is None:
+            if attempts.passes > 0:  # Only a photo after a pass is an extra view.
+                attempts.extra_views += 1
+            self._sight.extra_view = None
+        elif view.selector.views == 1:
+            attempts.extra_views = 0
+            self._orders.append(PassStarted(view.orbit.tag_id))
 
     def on_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
@@ -459,22 +523,23 @@ class CaptureMachine:
         if self._missed_previews >= SUSPENDED_PREVIEWS:
             self._lose_sight()
         # A frame may still have been in the analysis when its camera was lost.
-        if seen is None or not self._is_live or self._camera is CameraState.LOST:
+        if seen is None or self._mode is _Mode.OFF or self._camera is CameraState.LOST:
             return None
-        self._saving_since_s = min(self._saving_since_s, time_s)
+        if self._flight is not None:
+            self._flight.saving_since_s = min(self._flight.saving_since_s, time_s)
         self._follow_camera(seen, time_s)
         can_fire = flash_ready is not False and self.camera is CameraState.READY
         self._plan_extra_view()
         guide = Guide.NOTHING
         coverage = None
-        if self._pass is None and self._has_tag_poses:
+        if self._sight.selector is None and self._sight.has_tag_poses:
             guide = self._steer(seen, can_fire)
-        if self._pass is not None:
-            self._fire(self._pass.orbit, can_fire and self._pass.is_view_due)
-            guide = self._guide_pass(self._pass)
-            coverage = self._pass.orbit.describe()
-        elif self._extra_view is not None:
-            coverage = self._extra_view.orbit.describe(self._extra_view.wanted_deg)
+        if self._sight.selector is not None:
+            self._fire(self._sight.selector.orbit, can_fire and self._sight.selector.is_view_due)
+            guide = self._guide_pass(self._sight.selector)
+            coverage = self._sight.selector.orbit.describe()
+        elif self._sight.extra_view is not None:
+            coverage = self._sight.extra_view.orbit.describe(self._sight.extra_view.wanted_deg)
         if self._is_saving_slowly:
             guide = Guide.SAVING
         return Cue(seen, guide, coverage)
@@ -488,55 +553,58 @@ class CaptureMachine:
     @property
     def _is_saving_slowly(self) -> bool:
         """Whether a photo has been in flight for `SLOW_SAVE_S`."""
-        return self.in_flight is not None and self._aim.time_s - self._saving_since_s >= SLOW_SAVE_S
+        if self._flight is None:
+            return False
+        return self._sight.aim.time_s - self._flight.saving_since_s >= SLOW_SAVE_S
 
     def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
         """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""
-        self._aim.observe(seen, time_s)
-        self._has_tag_poses = seen.calibration is not None
-        self._pan_since_press += self._aim.pan
-        if math.hypot(*self._pan_since_press) > MOVED_PAN:
-            self.cancel_press()
-        if self._orbit is not None:
-            self._orbit.advance(self._aim)
-        if self._pending is not None:
-            self._pending.advance(self._aim)
-        if self._pass is not None:
-            self._pass.advance()
+        sight = self._sight
+        sight.aim.observe(seen, time_s)
+        sight.has_tag_poses = seen.calibration is not None
+        if self._press_pan is not None:
+            self._press_pan += sight.aim.pan
+            if math.hypot(*self._press_pan) > MOVED_PAN:
+                self.cancel_press()
+        if sight.orbit is not None:
+            sight.orbit.advance(sight.aim)
+        if self._flight is not None and self._flight.view is not None:
+            self._flight.view.advance(sight.aim)
+        if sight.selector is not None:
+            sight.selector.advance()
             if self._is_saving_slowly:
-                self._pass.orbit.restart_pause()
+                sight.selector.orbit.restart_pause()
             # The photo in flight may still change whether the movement is over.
-            if self._pass.orbit.has_left or (self._pass.has_ended and self.in_flight is None):
+            has_ended = sight.selector.has_ended and self._flight is None
+            if has_ended or sight.selector.orbit.has_left:
                 self._end_pass()
-        if self._pass is None and self._orbit is not None and self._orbit.has_left:
-            self._orbit = None
+        if sight.selector is None and sight.orbit is not None and sight.orbit.has_left:
+            sight.orbit = None
         # A tag that the operator left with a key counts again once the camera points elsewhere.
-        has_aim_moved = self._aim.steady_s <= 0
-        is_at_dismissed = seen.aimed is not None and seen.aimed.id == self._dismissed
+        has_aim_moved = sight.aim.steady_s <= 0
+        is_at_dismissed = seen.aimed is not None and seen.aimed.id == self._special.dismissed
         if has_aim_moved and not is_at_dismissed:
-            self._dismissed = None
+            self._special.dismissed = None
 
     # The decisions between passes.
 
     def _steer(self, seen: PreviewResult, can_fire: bool) -> Guide:
         """Decide what to do between passes, and return the guidance for the operator.
 
-        First follow the camera to the cluster that it points at. Then start a pass if that cluster
-        needs one and the aim is good, or else take its extra view if it needs that. `can_fire` says
-        whether the camera and its flash are ready for a photo.
+        `can_fire` says whether the camera and its flash are ready for a photo.
         """
-        aimed = self._aim.tag
-        orbit = self._orbit
+        aimed = self._sight.aim.tag
+        orbit = self._sight.orbit
         if aimed is not None:
             is_at_neighbor = orbit is not None and aimed.id != orbit.tag_id and orbit.has_panned
             if orbit is None or is_at_neighbor:
                 if (guide := self._approach(aimed, seen)) is not None:
                     return guide
-                self._begin_stay(aimed.id)
-                orbit = Orbit(aimed.id, self._aim)
-                self._orbit = orbit
+                self._arrive(aimed.id)
+                orbit = Orbit(aimed.id, self._sight.aim)
+                self._sight.orbit = orbit
         if orbit is None:
-            needs_pass = self._tag_id is not None and self._needs_pass(self._tag_id)
+            needs_pass = self._stay.tag_id is not None and self._needs_pass(self._stay.tag_id)
             return Guide.FIND_TAG if needs_pass or self._needs_extra_view() else Guide.NOTHING
         if self._needs_pass(orbit.tag_id):
             return self._steer_to_pass(orbit, seen, can_fire)
@@ -549,45 +617,44 @@ class CaptureMachine:
     @property
     def _may_fire_unasked(self) -> bool:
         """Whether automatic photos are on, and have not failed too often in a row."""
-        return self._is_automatic and self._failures < MAX_FAILURES
+        return self._mode is _Mode.AUTOMATIC and self._stay.failures < MAX_FAILURES
 
     def _steer_to_pass(self, orbit: Orbit, seen: PreviewResult, can_fire: bool) -> Guide:
         """Start a pass if the orbit's tag is in range and the aim is good; return the guidance."""
-        tag = seen.find_tag(orbit.tag_id) or self._aim.tag
+        tag = seen.find_tag(orbit.tag_id) or self._sight.aim.tag
         if tag is None or tag.id != orbit.tag_id:
             return Guide.FIND_TAG
         if (guide := _judge_range(tag, seen)) is not None:
             return guide
-        if self._may_fire_unasked and can_fire and self._aim.is_steady and orbit.is_on_target:
-            self._pass = ViewSelector(orbit)
+        if self._may_fire_unasked and can_fire and self._sight.aim.is_steady and orbit.is_on_target:
+            self._sight.selector = ViewSelector(orbit)
         return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
 
     def _steer_to_extra_view(self, orbit: Orbit, can_fire: bool) -> Guide:
         """Take the scan's extra view if the camera is in position for it; return the guidance."""
         self._plan_extra_view()
-        if self._extra_view is not None and not self._extra_view.is_due:
+        if self._sight.extra_view is not None and not self._sight.extra_view.is_due:
             return Guide.MOVE
         # A planned extra view is due by now. Without one, any steady aim will do.
-        is_in_position = self._extra_view is not None or self._aim.is_steady
+        is_in_position = self._sight.extra_view is not None or self._sight.aim.is_steady
         self._fire(orbit, self._may_fire_unasked and can_fire and is_in_position)
         return Guide.HOLD_FOR_VIEW if self._may_fire_unasked else Guide.PRESS
 
     def _plan_extra_view(self) -> None:
-        """Create, advance or drop `_extra_view`, which guides the camera to the scan's extra view.
+        """Create, advance or drop the guidance to the scan's extra view.
 
         It exists while the camera is at the cluster, no pass is under way or needed, and the scan
         asks for a view from another direction. It is replaced if the scan asks for another move.
         """
-        orbit = self._orbit
-        extra_view = self._extra_view
-        asked_move = self._listed.next_step, self._listed.turn_deg
-        is_wanted = (
-            self._pass is None and self._listed.next_step.is_move and self._needs_extra_view()
-        )
+        orbit = self._sight.orbit
+        extra_view = self._sight.extra_view
+        listed = self._stay.listed
+        asked_move = listed.next_step, listed.turn_deg
+        is_wanted = self.passing is None and listed.next_step.is_move and self._needs_extra_view()
         if orbit is None or not is_wanted or self._needs_pass(orbit.tag_id):
-            self._extra_view = None
+            self._sight.extra_view = None
         elif extra_view is None or extra_view.orbit is not orbit or extra_view.asked != asked_move:
-            self._extra_view = ExtraView(orbit, *asked_move)
+            self._sight.extra_view = ExtraView(orbit, *asked_move)
         else:
             extra_view.advance()
 
@@ -596,63 +663,60 @@ class CaptureMachine:
 
         Return None if it is now the current cluster, or else the guidance that says why it is not.
         """
-        if aimed.id == self._tag_id:
+        if aimed.id == self._stay.tag_id:
             return None
-        if aimed.id == self._dismissed:
+        if aimed.id == self._special.dismissed:
             return Guide.FIND_TAG
         if aimed.id in self.foreign_tags:
             is_near = _judge_range(aimed, seen) is not Guide.CLOSER
-            if is_near and self._aim.is_steady and aimed.id != self._asked:
-                self._asked = aimed.id
+            if is_near and self._sight.aim.is_steady and aimed.id != self._special.asked:
+                self._special.asked = aimed.id
                 self._orders.append(AskAboutTag(aimed.id))
             return Guide.FOREIGN_TAG
-        if self._route.planned and self._route.find_stop(aimed.id) is None:
+        if self._walk.route.planned and self._walk.route.find_stop(aimed.id) is None:
             return Guide.FOREIGN_TAG
         if _judge_range(aimed, seen) is Guide.CLOSER:  # It may only be in the background.
             return Guide.CLOSER
         # A brief steady aim selects a cluster that needs a pass. Any other takes `SWITCH_S`.
-        is_ready_for_pass = self._needs_pass(aimed.id) and self._aim.is_steady
-        is_meant = is_ready_for_pass or self._aim.steady_s >= SWITCH_S
+        is_ready_for_pass = self._needs_pass(aimed.id) and self._sight.aim.is_steady
+        is_meant = is_ready_for_pass or self._sight.aim.steady_s >= SWITCH_S
         if not is_meant or self.camera is CameraState.EXPOSING:
             return Guide.OTHER_TAG
         self._orders.append(MoveTo(aimed.id))
-        self._tag_id = aimed.id
-        self._listed = FruitletList()
-        self._orbit = None
-        self._has_just_finished = False
-        self._failures = 0
+        self._stay = _Stay(aimed.id)
+        self._sight.orbit = None
         return None
 
-    def _begin_stay(self, tag_id: int) -> None:
+    def _arrive(self, tag_id: int) -> None:
         """Forget the earlier attempts at a cluster that the camera comes to, if it is still due."""
-        self._has_tried = False
-        self._asked = None
+        self._stay.has_tried = False
+        self._special.asked = None
         self.is_at_cluster = True
-        if self._route.get_state(tag_id).is_due:
-            self._passes_by_tag[tag_id] = 0
-            self._failures = 0
-            self._closed.discard(tag_id)
+        if self._walk.route.get_state(tag_id).is_due:
+            self._attempts[tag_id].passes = 0
+            self._stay.failures = 0
+            self._attempts[tag_id].is_closed = False
 
     def _lacks_views(self, tag_id: int) -> bool:
         """Return whether a cluster is due, and has had no usable pass since the camera came."""
-        stop = self._route.find_stop(tag_id)
-        state = self._route.get_state(tag_id)
+        stop = self._walk.route.find_stop(tag_id)
+        state = self._walk.route.get_state(tag_id)
         # A cluster that was bare on an earlier day needs no scan, but may have one.
         is_stated_today = stop is None or stop.counted is not None or stop.is_confirmed
         may_have_fruit = state is ScanState.BARE and not is_stated_today
-        if not (state.is_due or may_have_fruit) or tag_id in self._analyzing:
+        if not (state.is_due or may_have_fruit) or tag_id in self._walk.analyzing:
             return False
-        if self._orbit is None or self._orbit.tag_id != tag_id:
+        if not self._sight.is_at(tag_id):
             return state.is_due
-        has_usable_pass = bool(self._listed.used) and not self._listed.is_interrupted
-        return tag_id not in self._closed and not (self._has_tried and has_usable_pass)
+        has_usable_pass = bool(self._stay.listed.used) and not self._stay.listed.is_interrupted
+        has_succeeded = self._stay.has_tried and has_usable_pass
+        return not (has_succeeded or self._attempts[tag_id].is_closed)
 
     def _needs_pass(self, tag_id: int) -> bool:
         """Return whether a cluster's last pass was discarded, or it lacks one and may have more."""
-        if tag_id == self._retaking:
+        if tag_id == self._special.retaking:
             return True
-        is_here = self._orbit is not None and self._orbit.tag_id == tag_id
-        has_pass_left = not is_here or self._passes_by_tag[tag_id] < MAX_PASSES
+        has_pass_left = not self._sight.is_at(tag_id) or self._attempts[tag_id].passes < MAX_PASSES
         return self._lacks_views(tag_id) and has_pass_left
 
     def _needs_extra_view(self) -> bool:
@@ -661,38 +725,37 @@ class CaptureMachine:
         It must have usable views, and ask for another. It gets none if it is off the route,
         calipered, skipped, confirmed or still being analyzed, or has had its extra view.
         """
-        stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
-        if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:
+        stop = None if self._stay.tag_id is None else self._walk.route.find_stop(self._stay.tag_id)
+        if stop is None or stop.is_calipered or stop.tag_id in self._walk.analyzing:
             return False
-        if (
-            stop.state in (ScanState.WAITING, ScanState.SKIPPED)
-            or self._extra_views_by_tag[stop.tag_id]
-        ):
+        if stop.state in (ScanState.WAITING, ScanState.SKIPPED):
             return False
-        asks_for_view = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
-        return (
-            asks_for_view
-            and bool(self._listed.used)
-            and not (self._listed.is_empty or self._listed.is_interrupted)
-        )
+        attempts = self._attempts[stop.tag_id]
+        if attempts.is_closed or attempts.extra_views:
+            return False
+        listed = self._stay.listed
+        if not listed.used or listed.is_empty or listed.is_interrupted:
+            return False
+        return listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
 
     def _fire(self, orbit: Orbit, is_due: bool) -> None:
         """Order a photo of the orbit's cluster if `is_due`, the aim is on it and it is sharp."""
-        if is_due and orbit.is_on_target and self._aim.is_sharp:
-            self._order_photo(TakePhoto(orbit.tag_id, self._aim.time_s))
+        if is_due and orbit.is_on_target and self._sight.aim.is_sharp:
+            self._order_photo(TakePhoto(orbit.tag_id, self._sight.aim.time_s))
 
     def _order_photo(self, photo: TakePhoto) -> None:
-        self.in_flight = photo
-        self._saving_since_s = math.inf
+        view = None
+        orbit = self._sight.orbit
+        if orbit is not None and orbit.tag_id == photo.tag_id:
+            view = PendingView(orbit, self._sight.selector)
+            orbit.unread_circling_s = 0.0
+        self._flight = _Flight(photo, view)
         self._orders.append(photo)
-        if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
-            self._pending = PendingView(self._orbit, self._pass)
-            self._orbit.unread_circling_s = 0.0
 
     def _end_pass(self) -> None:
         """End any pass that is under way, and report it unless one of its photos is in flight."""
-        ended = self._pass
-        self._pass = None
+        ended = self._sight.selector
+        self._sight.selector = None
         if ended is not None and ended is not self._photo_pass:
             self._report_end(ended)
 
@@ -702,21 +765,19 @@ class CaptureMachine:
             return
         tag_id = ended.orbit.tag_id
         if ended.is_complete:
-            self._passes_by_tag[tag_id] += 1
-            if tag_id == self._tag_id:  # A key may have moved on while its last view was saved.
-                self._has_tried = True
-                self._retaking = None
+            self._attempts[tag_id].passes += 1
+            # A key may have moved on while its last view was saved.
+            if tag_id == self._stay.tag_id:
+                self._stay.has_tried = True
+                self._special.retaking = None
             # Its views await their results until the caller says otherwise.
-            self._analyzing |= {tag_id}
+            self._walk.analyzing |= {tag_id}
         self._orders.append(PassEnded(tag_id, ended.views, ended.is_complete))
 
     def _lose_sight(self) -> None:
         """End any pass, and forget where the camera points."""
         self._end_pass()
-        self._aim = Aim()
-        self._orbit = None
-        self._has_tag_poses = False
-        self._extra_view = None
+        self._sight = _Sight()
 
 
 def _judge_range(tag: TagPose, seen: PreviewResult) -> Guide | None:
