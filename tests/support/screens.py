@@ -25,9 +25,9 @@ from textual.worker import WorkerCancelled
 from fieldcam.season.commands.state import WalkState
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.base_app import DEFAULT_APPEARANCE
-from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.screens import check_screen
+from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.widgets import basic
 from fieldcam.ui.tui.widgets.pictures import Drawn, Picture
 from fieldcam.ui.views.band import Tune
@@ -46,7 +46,7 @@ MENU_KEYS = {
     **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
 }
 """The keys by which `AppDriver.press` runs the menu's commands, to keep tests short."""
-SHADOWED_KEYS = {"n", "a"}
+SHADOWED_KEYS = {"n", "i"}
 """The keys of the check that `MENU_KEYS` overrides. Pass `menu_keys={}` to press them."""
 _render_update = Compositor.render_update
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
@@ -163,6 +163,10 @@ class AppDriver:
         is_in_menu = placeholder in screen.active_bindings
         return placeholder if is_in_menu and not is_bound and not is_typed else key
 
+    async def choose(self, name: str) -> None:
+        """Open the menu, type a command's name, and press Enter."""
+        await self.press("ctrl+p", *name, "enter")
+
     async def type(self, text: str) -> None:
         """Replace the text of the focused field."""
         self.pilot.app.screen.query_one("Input:focus", Input).value = text
@@ -260,10 +264,11 @@ def drive(
 
 async def check_help_is_whole(driven: AppDriver) -> None:
     """Open the current screen's help, check that it shows every key's name, and close it."""
-    commands = [each for each in list_key_commands(driven.app.screen) if each.key]
+    assert isinstance(driven.app.screen, FullScreen)
+    lines = [f"{command.key} {command.description}" for command in driven.app.screen.list_help()]
     await driven.press("question_mark")
     shown = driven.read(".box")
-    assert [each for each in commands if f"{each.key} {each.name}" not in shown] == [], driven.text
+    assert [line for line in lines if line not in shown] == [], driven.text
     await driven.press("escape")
 
 

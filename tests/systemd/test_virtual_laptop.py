@@ -56,7 +56,7 @@ def check_screen_and_key(disk: Path, name: str) -> None:
     with VirtualLaptop(disk) as laptop:
         wait_for_app(laptop, name)
         laptop.wait_for_text("Size tagged clusters", FOLDER / f"{name}.png")
-        laptop.press("n")
+        laptop.press("w")
         laptop.wait_for_text("A block is one variety", FOLDER / f"{name}-after-key.png")
 
 

@@ -1,8 +1,7 @@
 """Key bindings: their display names, and the shutter keys.
 
-A binding's tooltip is its name on the help page and in the palette, and its description is the
-label in the footer. Rare commands have no key, and are only in the palette, which screens call the
-menu.
+A binding's description is the command's name in the footer and the menu, and its tooltip explains
+it. A key has one meaning on all screens. Rare commands have no key, and are only in the menu.
 """
 
 import os
@@ -28,14 +27,19 @@ _KEY_NAMES = {
     "pagedown": "PgDn",
     "question_mark": "?",
     "plus": "+",
+    "minus": "-",
     "equals_sign": "=",
+    "less_than_sign": "<",
+    "at": "@",
     "number_sign": "#",
     "slash": "/",
     **{name: name.capitalize() for name in ("up", "down", "left", "right", "tab")},
 }
 SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, as the menu's remote setup names them."""
-MENU_BINDING = Binding("slash", "app.command_palette", "Menu", tooltip="Menu: all other commands")
+MENU_BINDING = Binding(
+    "slash", "app.command_palette", "Menu", tooltip="Menu: commands without a key"
+)
 _NO_KEY = "menu_"
 """The prefix of a placeholder key, for a command that is only in the menu."""
 DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"
@@ -56,11 +60,10 @@ class KeyCommand:
     key: str
     """The display name of its first key, or "" if it is only in the menu."""
     name: str
+    description: str
     action: str
     node: DOMNode
     """The node that owns the action."""
-    label: str
-    """Its short name, as in the footer."""
 
 
 def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
@@ -75,7 +78,7 @@ def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
             has_key = not binding.key.startswith(_NO_KEY)
             key = (binding.key_display or format_key(binding.key)) if has_key else ""
             found[about] = KeyCommand(
-                key, binding.tooltip, binding.action, active.node, binding.description
+                key, binding.description, binding.tooltip, binding.action, active.node
             )
     return tuple(found.values())
 

@@ -8,10 +8,8 @@ from pathlib import Path
 from typing import ClassVar
 
 from textual import work
-from textual.app import SystemCommand
 from textual.binding import Binding, BindingType
 from textual.command import CommandPalette
-from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
@@ -28,7 +26,6 @@ from fieldcam.ui.terminal.keys import (
     SHUTTER_KEYS_VARIABLE,
     bind_to_menu,
     join_shutter_keys,
-    list_key_commands,
 )
 from fieldcam.ui.terminal.sound import Silence, Sound
 from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
@@ -41,7 +38,7 @@ from fieldcam.ui.tui.dialogs.walk import (
     WalkQuestion,
 )
 from fieldcam.ui.tui.navigation_guard import NavigationGuard
-from fieldcam.ui.tui.palette import MenuProvider, iter_palette_commands
+from fieldcam.ui.tui.palette import MenuProvider
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
@@ -80,6 +77,16 @@ CAMERA_ACTIONS = (
 )
 BLOCK_ACTIONS = ("set_up", "start", "report")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
+PAGES_BY_ACTION: dict[str, type[FullScreen]] = {
+    "route": RouteScreen,
+    "forecast": ForecastScreen,
+    "calipers": CaliperScreen,
+    "check": CheckScreen,
+    "visits": CheckScreen,
+    "device": DeviceScreen,
+    "set_up": SetUpScreen,
+}
+"""The screen that an action opens, and on which it is therefore not offered."""
 LOOKING_TASKS = (Task.ADVICE, Task.ROUTE, Task.CHECK)
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
@@ -96,13 +103,19 @@ class FieldcamApp(BaseApp[None]):
         Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
         Binding("g", "forecast", "Forecast", tooltip="Forecast: thin again?"),
         Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
-        bind_to_menu("Visits", "visits", "Visits: the lists of this cluster"),
-        bind_to_menu("Device", "device", "Device: camera and disk"),
-        bind_to_menu("Viewfinder", "viewfinder", "Viewfinder: on a phone"),
-        bind_to_menu("Pause", "pause", "Pause the walk, or resume it"),
-        bind_to_menu("Sound", "mute", "Sound on, off"),
-        bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
-        bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
+        bind_to_menu("Viewfinder", "viewfinder", "Show the walk on a phone or in a browser"),
+        bind_to_menu("Pause", "pause", "Take no photos for a while, or resume"),
+        bind_to_menu("Calipers", "calipers", "Walk the route without a camera"),
+        bind_to_menu("Check lists", "check", "Go through the lists that need a check"),
+        bind_to_menu("Visits", "visits", "Check this cluster's list of any visit"),
+        bind_to_menu("Report", "report", "Write the block's printable report"),
+        bind_to_menu("Device", "device", "Camera, networks, disk, battery, analysis"),
+        bind_to_menu("Setup", "set_up", "Operator, block, trees, sprays, route"),
+        bind_to_menu("Theme", "switch_theme", "Day or night colors"),
+        bind_to_menu("Sound", "mute", "Tones and speech on or off"),
+        bind_to_menu("Restart analysis", "restart_analysis", "Use this if it has stopped"),
+        bind_to_menu("Remote", "learn_key", "Use your own button as the shutter"),
+        bind_to_menu("Start", "start", "End the walk, and see what is due"),
         Binding(
             "question_mark",
             "help",
@@ -302,23 +315,20 @@ class FieldcamApp(BaseApp[None]):
             self.navigation_guard.reset()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Disable walk actions without a walk, and all but quit and help if the window is small."""
-        screen = self.screen_stack[-1] if self.screen_stack else None
-        if isinstance(screen, FullScreen) and screen.too_small:
+        """Offer the actions that exist with the present screen, walk and equipment."""
+        top = self.screen_stack[-1] if self.screen_stack else None
+        if isinstance(top, FullScreen) and top.too_small:
             return action in SMALL_WINDOW_ACTIONS
-        if action in ("route", "forecast") and isinstance(screen, RouteScreen | ForecastScreen):
-            return (action == "forecast") is isinstance(screen, RouteScreen)
-        return self._offers(action)
-
-    def _offers(self, action: str) -> bool:
-        """Return whether an action exists with the present walk and equipment."""
+        pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
+        page = pages[-1] if pages else None  # The menu may be above it.
+        if isinstance(page, PAGES_BY_ACTION.get(action, ())):
+            return False
         if action in WALK_ACTIONS and self.walk is None:
             return False
-        has_start_screen = any(isinstance(screen, StartScreen) for screen in self.screen_stack)
-        if action in BLOCK_ACTIONS and has_start_screen:
+        if action in BLOCK_ACTIONS and any(isinstance(screen, StartScreen) for screen in pages):
             return False
-        if action == "start" and self._start_options is None:
-            return False
+        if action == "start":
+            return self._start_options is not None
         if action == "sync":
             return self.sync is not None
         if action == "viewfinder" and self.viewfinder is not None and self.viewfinder.is_on:
@@ -326,8 +336,7 @@ class FieldcamApp(BaseApp[None]):
         if action == "browser":
             return self.viewfinder is not None
         if action == "pause":
-            pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
-            return bool(pages) and isinstance(pages[-1], WalkScreen)
+            return isinstance(page, WalkScreen)
         if action in PHOTO_ACTIONS and self.state is not None and self.state.season.captures:
             return True
         return self.has_camera or action not in CAMERA_ACTIONS
@@ -429,11 +438,8 @@ class FieldcamApp(BaseApp[None]):
 
     def action_help(self) -> None:
         """Show the purpose and keys of the current screen."""
-        screen = self.screen
-        about = screen.about if isinstance(screen, FullScreen) else ""
-        self.push_screen(
-            HelpScreen(about, [command for command in list_key_commands(screen) if command.key])
-        )
+        if isinstance(self.screen, FullScreen):
+            self.push_screen(HelpScreen(self.screen.about, self.screen.list_help()))
 
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
         """Open the screen that `make(walk, state)` creates, unless a dialog is open.
@@ -533,10 +539,6 @@ class FieldcamApp(BaseApp[None]):
         """Open the command palette with a prompt that any font can display."""
         if isinstance(self.screen, FullScreen):
             self.push_screen(CommandPalette([MenuProvider], placeholder="Search for commands"))
-
-    def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
-        """Return the commands for the palette."""
-        return iter_palette_commands(self, screen, self._offers)
 
     def _begin_walk(self) -> None:
         """Start a walk, and replace all screens with its Walk or Calipers screen."""

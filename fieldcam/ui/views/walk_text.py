@@ -132,7 +132,7 @@ def build_end_band(state: WalkState) -> Band:
 
 def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band | None:
     """Return the band for whatever stops the walk, or None."""
-    restart = f"{format_menu_hint('Device')}, then R to restart it."
+    restart = f"{format_menu_hint('Restart analysis')}."
     if unsaved:
         headline = "NOT SAVED"
         sentence = unsaved

@@ -375,10 +375,10 @@ def test_partly_copied_folder_needs_confirmation(
 @pytest.mark.parametrize(
     ("asked", "key", "wanted"),
     [
-        (RecoverPrompt, "r", True),
+        (RecoverPrompt, "y", True),
         (RecoverPrompt, "q", None),
         (RecoverPrompt, "escape", None),
-        (MissingImagesPrompt, "g", True),
+        (MissingImagesPrompt, "y", True),
         (MissingImagesPrompt, "q", None),
     ],
 )

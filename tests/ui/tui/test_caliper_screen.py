@@ -91,7 +91,7 @@ def test_readings_of_usb_calipers(state: WalkState, typed: str, expected: Reques
         await driven.press("m", *typed, "enter", "tab")
         assert driven.app.screen.title == "Calipers"
 
-    asked = drive(SMALL, script).walk.asked
+    asked = drive(SMALL, script, menu_keys={}).walk.asked
     assert asked == ([expected] if expected else [])
 
 

@@ -71,7 +71,7 @@ def test_list_is_corrected_and_confirmed_by_keys(incomplete: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))
         check_golden("walk-check-80x24", driven.text)
-        for keys, present in (("up a", 6), ("up x", 5), ("y", 5)):
+        for keys, present in (("up y", 6), ("up x", 5), ("y", 5)):
             await driven.press(*keys.split())
             await run_requests(driven, incomplete)
             assert incomplete.state.fruitlets.present == present
@@ -227,7 +227,7 @@ def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: R
         await driven.send(conclude(cluster))
         await driven.press("g", "c")
         check_golden("check-link-120x36", driven.text)
-        await driven.press("e")
+        await driven.press("less_than_sign")
         await run_requests(driven, cluster)
         screen = driven.app.screen
         assert isinstance(screen, CheckScreen)

@@ -26,8 +26,6 @@ from fieldcam.workflows.walk.messages import Refused
 
 pytestmark = pytest.mark.integration
 
-NAMES = {"o": "Route", "i": "Device"}
-
 
 @pytest.fixture
 def state(tmp_path: Path) -> Iterator[WalkState]:
@@ -37,21 +35,16 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
         yield OpenVisit(store, made.visit()).build_state()
 
 
-def test_screens_replace_each_other_and_close_by_their_own_key(state: WalkState) -> None:
+def test_screens_replace_each_other_and_escape_leads_to_the_walk(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        for key, name in [*NAMES.items(), ("i", "Walk")]:
-            await driven.press(key)
+        for name in "Route", "Device", "Forecast":
+            await driven.choose(name)
             assert driven.title == name
-        for key, name in NAMES.items():
-            commands = driven.app.get_system_commands(driven.app.screen)
-            next(command for command in commands if command.title == name).callback()
-            await driven.settle()
-            assert driven.title == name
-            await driven.press(key)
-            assert driven.title == "Walk"
+        await driven.press("escape")
+        assert driven.title == "Walk"
 
-    drive(SMALL, script)
+    drive(SMALL, script, menu_keys={})
 
 
 def test_analysis_can_be_restarted(state: WalkState) -> None:
@@ -60,9 +53,9 @@ def test_analysis_can_be_restarted(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(replace(state, analysis=off))
         await driven.press("i")
-        assert "stopped, restarts 5, pending 2; R starts it again" in driven.text
+        assert "stopped, restarts 5, pending 2; restart it in the menu" in driven.text
         assert "last error: It hung." in driven.text
-        await driven.press("r")
+        await driven.choose("restart")
         await driven.send(Refused("It runs."))
         assert "It runs." in driven.text
 

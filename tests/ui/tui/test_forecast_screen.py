@@ -157,7 +157,7 @@ def test_baseline_can_be_changed_and_is_remembered(grown: Grown) -> None:
         assert first in driven.read("#report")
         await driven.press("a", "end", "enter")
         assert second in driven.read("#report")
-        await driven.press("g", "g", "t")
+        await driven.press("escape", "g", "t")
         assert second in driven.read("#report")
 
     drive(LARGE, script)
@@ -194,7 +194,7 @@ def test_only_changed_clusters_are_tracked_again(grown: Grown) -> None:
         assert grown.tracked == []
         grow(grown.made, 12, 8)
         await driven.send(grown.state)
-        await driven.press("g", "g")
+        await driven.press("g", "escape")
         assert "Fruit set" in driven.text and grown.tracked == [12]
 
     drive(SMALL, script)
@@ -342,7 +342,7 @@ def test_screen_shows_the_warnings_that_the_command_prints(grown: Grown, capsys:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
         await driven.press("g")
-        shown.extend(vars(driven.app.screen)["_growth"].warnings)
+        shown.extend(vars(driven.app.screen)["_summary"].warnings)
         assert shown[0].brief[:20] in driven.read("#check")
 
     drive(LARGE, script)

@@ -63,12 +63,12 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     path = tmp_path / "Äpfel.xlsx"
 
     async def first_visit(grower: Grower) -> None:
-        await grower.press("Calipers", "C", "end", "enter")  # Caps Lock is on.
+        await grower.press("Calipers", "M", "end", "enter")  # Caps Lock is on.
         await grower.fill_in("Sampled trees", "5", "8")
         await grower.fill_in("File name", "Äpfel")
         await grower.see("Fill it in")
         measure(path, 0, FIRST if has_dates else None)
-        await grower.press("open a spreadsheet", "c", "down", "enter")
+        await grower.press("open a spreadsheet", "m", "down", "enter")
         await grower.fill_in("Which spreadsheet", f'"{path}"')
         if not has_dates:
             await grower.fill_in("sizes for 1 visit", "May 18, 2026")
@@ -77,12 +77,12 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
         await grower.see("Measure again between May 21 and 23.")
 
     async def second_visit(grower: Grower) -> None:
-        await grower.press("Äpfel.xlsx", "f")
+        await grower.press("Äpfel.xlsx", "g")
         if not has_dates:
             await grower.fill_in("sizes for 2 visits", "5/18/2026, 5/22/2026")
         await grower.see("2026-05-22: 5 trees, 40 clusters, 200 sizes")
         await grower.fill_in("Last spray", "May 10")
-        await grower.press("THIN AGAIN", "p")
+        await grower.press("THIN AGAIN", "ctrl+s")
         await grower.press("Wrote", "escape")
         await grower.see("Thin again")
 
@@ -104,10 +104,10 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     (tmp_path / "bad.csv").write_text(f"date,cluster,fruit,diameter\n{FIRST},1,1,big")
 
     async def script(grower: Grower) -> None:
-        await grower.press("open a spreadsheet", "c", "down", "enter")
+        await grower.press("open a spreadsheet", "m", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(tmp_path / "bad.csv"))
         await grower.press("'big' is not a diameter", "escape")
-        await grower.press("open a spreadsheet", "c", "down", "enter")
+        await grower.press("open a spreadsheet", "m", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(tmp_path / "two.csv"))
         await grower.press("several blocks", "down", "enter")
         await grower.fill_in("Bloom per tree", "", "", "")
@@ -130,7 +130,7 @@ def test_question_about_the_data_is_asked_once_until_the_file_changes(
     )
 
     async def script(grower: Grower) -> None:
-        await grower.press("open a spreadsheet", "c", "down", "enter")
+        await grower.press("open a spreadsheet", "m", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(path))
         await grower.fill_in("Bloom per tree", "100", "140", "2026-05-01")
         await grower.press("Esc  Back", "enter")
@@ -152,25 +152,25 @@ def test_dragged_file_name_is_understood(tmp_path: Path) -> None:
 
 def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
     async def walk(grower: Grower) -> None:
-        await grower.press("WELCOME", "c", "enter")
+        await grower.press("WELCOME", "m", "enter")
         await grower.fill_in("Variety", "Hollow", "Gala", "", "", "Ann")
         await grower.press("Type a tag number", "7", "enter")
         await grower.press("diameter of fruitlet 1", *"8.2", "enter")
         await grower.press("diameter of fruitlet 2", "enter")
-        await grower.press("Type a tag number", "w")
+        await grower.press("Type a tag number", "ctrl+t")
         await grower.press("cluster to tree 2", "7", "enter")
         await grower.press("Tag 7 is on tree 1", "n")
         await grower.press("Type a tag number", "g")
         await grower.press("NO FORECAST", "escape")
         await grower.press("Type a tag number", "escape")
-        await grower.press("Measure again between", "f")
+        await grower.press("Measure again between", "g")
         await grower.press("NO FORECAST", "escape")
         await grower.press("Measure again between", "up", "up", "enter")
         await grower.press("Type caliper sizes", "down", "enter")
         await grower.see("Type a tag number")
 
     async def look_at_route(grower: Grower) -> None:
-        await grower.press("Hollow", "c", "enter")
+        await grower.press("Hollow", "m", "enter")
         await grower.press("Type a tag number", "o")
         assert "ALL DONE" not in await grower.see("Visits")
 
@@ -290,7 +290,7 @@ def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
         await grower.press("column Day 4", "enter")
         await grower.fill_in("On which date", "2026-05-21")
         await grower.fill_in("2026-05-21: 40 clusters", "100", "80", "")
-        await grower.press("Crop load", "c")
+        await grower.press("Crop load", "e")
         await grower.press("What was read", "f2")
         await grower.press("Date 2026-05-18", "enter")
         await grower.press("Another date", "enter")
@@ -325,17 +325,17 @@ def test_unread_text_is_explained_and_confirmed_once(data: Path, tmp_path: Path)
     (path := tmp_path / "gala.csv").write_text("\n".join(lines))
 
     async def script(grower: Grower) -> None:
-        await grower.press("open a spreadsheet", "c", "down", "enter")
+        await grower.press("open a spreadsheet", "m", "down", "enter")
         await grower.fill_in("Which spreadsheet", str(path))
         await grower.fill_in("Bloom per tree", "70", "50", "")
         await grower.press("What was not understood", "enter")
-        await grower.press("provisional", "c")
+        await grower.press("provisional", "e")
         await grower.press("Bloom per tree", "enter")
         await grower.press("What was not understood", "down", "enter")
-        await grower.press("Too few clusters", "c")
+        await grower.press("Too few clusters", "e")
         await grower.press("Bloom per tree", "escape")
         path.write_text("\n".join([*lines, "sprayed twice"]))
-        await grower.press("Too few clusters", "c")
+        await grower.press("Too few clusters", "e")
         await grower.press("Bloom per tree", "enter")
         await grower.see("What was not understood")
         assert "Unread text above" not in await grower.see("'sprayed twice'")

@@ -1,66 +1,119 @@
-"""Every command has a plain name on its screen's help page and in the command palette."""
+"""A key has one meaning, and every command is on its screen's help page or in the menu."""
 
+import pkgutil
+from collections import defaultdict
+from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 import pytest
 from support.factories.states import AIM, verdict
 from support.requests import do
-from support.screens import SMALL, AppDriver, drive, until
+from support.screens import SMALL, AppDriver, drive
 from textual.binding import Binding
+from textual.dom import DOMNode
 
+from fieldcam import ui
 from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.types import Status
 from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.palette import MenuProvider
-from fieldcam.ui.tui.screens.base import FullScreen
-from fieldcam.ui.tui.screens.check_screen import CHECK_BINDINGS, CheckScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
+from fieldcam.ui.tui.viewfinder.control import Viewfinder
 
-PLAIN = (
-    "Undo the last step",
-    "Skip the cluster that is due",
-    "Quit",
-    "Theme: day or night",
-    "Discard the last pass",
-    "Note on the photo",
-    "Visits",
-)
+NAVIGATION_KEYS = {
+    *("up", "down", "left", "right", "pageup", "pagedown"),
+    *("enter", "space", "backspace", "escape"),
+}
+"""These move, choose and go back in whatever the screen shows. A remote sends them for a photo."""
+SYNONYMS = {
+    **dict.fromkeys(("Use", "Recover", "Go on"), "Yes"),
+    "Leave out": "No",
+    "Bare": "Fallen",
+    "Not found": "Hidden",
+}
+"""The names that say what a general answer means on one screen."""
+
+
+def collect_meanings() -> dict[str, set[str]]:
+    """Return the names of the commands that each key has on any screen, dialog or app."""
+    meanings = defaultdict(set)
+    for module_info in pkgutil.walk_packages(ui.__path__, "fieldcam.ui."):
+        if not module_info.name.startswith(("fieldcam.ui.tui", "fieldcam.ui.demo")):
+            continue
+        for value in vars(import_module(module_info.name)).values():
+            is_node = isinstance(value, type) and issubclass(value, DOMNode)
+            if is_node and value.__module__ == module_info.name:
+                for binding in Binding.make_bindings(vars(value).get("BINDINGS", ())):
+                    name = binding.description
+                    meanings[binding.key].add(SYNONYMS.get(name, name))
+    return meanings
+
+
+def test_a_key_has_one_meaning_and_no_digit_is_a_command() -> None:
+    meanings = collect_meanings()
+    assert meanings["c"] == {"Check"} and meanings["m"] == {"Calipers"}
+    assert {key for key, names in meanings.items() if len(names) > 1} <= NAVIGATION_KEYS
+    assert not [key for key in meanings if key.isdigit()]
 
 
 @pytest.mark.integration
-def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
+@pytest.mark.parametrize("keys", ["", "down", "z", "escape"])
+def test_walk_help_has_at_most_14_keys_and_the_check_shows_the_rest(
+    tmp_path: Path, keys: str
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.press(*keys.split())
+        screen = driven.app.screen
+        assert isinstance(screen, WalkScreen)
+        listed = screen.list_help()
+        assert len(listed) <= 14
+        for command in list_key_commands(screen):
+            if command.action.startswith("control") and command not in listed:
+                words = driven.read("#check-buttons").split()
+                assert ("Enter" if command.key == "Y" else "") in words or command.key in words
+
+    drive(SMALL, script, create=partial(FieldcamApp, data=tmp_path))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("keys", ["", "o", "m", "g", "o c"])
+def test_menu_lists_only_commands_without_a_key_and_finds_each_by_name(
+    tmp_path: Path, keys: str
+) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
-        screen = driven.app.screen
-        commands = {each.title: each for each in driven.app.get_system_commands(screen)}
-        assert set(PLAIN) <= set(commands)
-        bindings = set(vars(type(screen))["BINDINGS"]) - set(CHECK_BINDINGS)
-        own = {binding.tooltip for binding in bindings if binding.tooltip}
-        elsewhere = {"Measure with calipers", "Menu: all other commands", "Check the list"}
-        assert (own - elsewhere) | {"Confirm the list", "One is hidden"} <= set(commands)
-        for name in PLAIN[:2]:
-            commands[name].callback()
-            await driven.settle()
-        await driven.press("enter")
+        await driven.press(*keys.split())
+        commands = list_key_commands(driven.app.screen)
+        menu = MenuProvider(driven.app.screen)
+        listed = {hit.text async for hit in menu.discover()}
+        assert {"Theme", "Device"} <= listed
+        assert not listed & {command.name for command in commands if command.key}
+        for command in commands:
+            hits = [hit async for hit in menu.search(command.name.lower())]
+            assert max(hits).help == command.description
 
-    assert drive(SMALL, script).walk.asked == [
-        do(undo_last),
-        do(skip_cluster, 12, ""),
-    ]
+    drive(SMALL, script)
 
 
 @pytest.mark.integration
-def test_command_is_found_by_its_name() -> None:
+def test_typing_a_name_runs_that_command(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(AIM)
-        await driven.press("ctrl+p", *"Sound")
-        await until(driven, "Tones and speech")
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.choose("undo")
+        await driven.choose("Skip")
         await driven.press("enter")
-        await until(driven, "The sound is off.")
+        await driven.choose("sound")
+        assert "The sound is off." in driven.text
+        await driven.choose("route")  # The description of Setup has this word too.
+        assert driven.title == "Route"
 
-    drive(SMALL, script)
+    asked = drive(SMALL, script).walk.asked
+    assert asked == [do(undo_last), do(skip_cluster, 12, "")]
 
 
 @pytest.mark.parametrize(
@@ -79,42 +132,3 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
 
     drive(SMALL, script)
     assert bool(exits) is ended
-
-
-@pytest.mark.parametrize("screen", [CheckScreen, WalkScreen], ids=["Check", "Walk"])
-def test_no_correction_takes_a_general_key(screen: type[FullScreen]) -> None:
-    general = {each.key for each in Binding.make_bindings(FieldcamApp.BINDINGS)}
-    own = Binding.make_bindings(screen.BINDINGS)
-    changing = {e.key for e in own if e.action.partition("(")[0] in screen.DATA_ACTIONS}
-    assert changing and not changing & general
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize("keys", ["", "o", "m"])
-def test_every_name_finds_its_own_command_first(tmp_path: Path, keys: str) -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.ACCEPT))
-        await driven.press(*keys)
-        screen = driven.app.screen
-        titles = {command.title for command in driven.app.get_system_commands(screen)}
-        wanted = {
-            each.label: each.name for each in list_key_commands(screen) if each.name in titles
-        }
-        wanted |= {title.partition(":")[0]: title for title in titles}
-        for name, title in wanted.items():
-            hits = [hit async for hit in MenuProvider(screen).search(name.lower())]
-            assert max(hits).text == title
-
-    drive(SMALL, script)
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize(("typed", "shown"), [("view", "Viewfinder"), ("retake", "Discard the")])
-def test_a_name_beats_a_word_of_another_command(tmp_path: Path, typed: str, shown: str) -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.ACCEPT))
-        await driven.press("slash", *typed)
-        await until(driven, shown)
-        assert driven.read("CommandList").startswith(shown)
-
-    drive(SMALL, script)

@@ -70,7 +70,7 @@ def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
     phone_season: PhoneSeason, tmp_path: Path
 ) -> None:
     async def script(grower: Grower) -> None:
-        await grower.press("season is over", "f")
+        await grower.press("season is over", "g")
         await grower.press("no bloom count", "o")
         await grower.press("ALL DONE", "e")
         await grower.see("Bloom clusters per tree")
@@ -95,10 +95,10 @@ def test_each_held_pass_of_a_messy_folder_is_settled_in_the_app(phone: Phone) ->
         await grower.press("really 41.9 mm", "n")
         await grower.fill_in("Black square", "North", "27.95", "")
         assert "--" not in await grower.see("7 HELD")
-        await grower.press("7 HELD", "down", "down", "b")
+        await grower.press("7 HELD", "down", "down", "at")
         await grower.fill_in("Which block", "South")
         await grower.press("later held ones", "down", "enter")
-        await grower.press("3 HELD", "d")
+        await grower.press("3 HELD", "ctrl+d")
         await grower.fill_in("which day", "2026-05-28")
         await grower.press("1 HELD", "y")
         await grower.press("is withdrawn", "n")

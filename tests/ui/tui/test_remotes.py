@@ -11,7 +11,6 @@ from textual.events import Key
 
 from fieldcam.season.commands.navigation import go_to_next_tree
 from fieldcam.types import Status
-from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
@@ -61,8 +60,6 @@ def test_other_buttons_do_nothing_and_rare_commands_are_in_the_menu(tmp_path: Pa
         assert not screen.check.is_busy
         await driven.press("escape", "tab", "left", "right", "up")  # Esc puts the check away.
         assert driven.app.screen is screen and not driven.walk.asked
-        assert sum(bool(each.key) for each in list_key_commands(screen)) <= 15
-        next(k for k in driven.app.get_system_commands(screen) if k.title == "Next tree").callback()
-        await driven.settle()
+        await driven.choose("Next tree")
 
     assert drive(SMALL, script, menu_keys={}).walk.asked == [do(go_to_next_tree)]

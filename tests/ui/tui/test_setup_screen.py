@@ -427,7 +427,7 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
         for keys in ("", "o", "i"):
             await driven.press(*keys, "e")
             assert "Only the block is required." in driven.text
-            await driven.press("e")
+            await driven.press("escape")
             assert driven.title == "Walk"
         await driven.press("e", "o")
         assert driven.title == "Route"

@@ -129,7 +129,7 @@ def test_lost_photo_spoils_only_its_own_tiles(cluster: Revisited, done: WalkStat
 def test_strip_is_one_step_from_the_check(done: WalkState, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
-        await driven.press("v")
+        await driven.press("i")
         assert list(driven.get_drawn("#check-picture").cards) == NUMBERS
         at_night = driven.get_drawn("#check-picture").pixels
         await driven.press("d")
@@ -152,11 +152,11 @@ def test_route_and_check_screens_show_the_strip(done: WalkState) -> None:
         await driven.resize(SMALL)
         footer = driven.app.screen.query_one(KeyFooter)
         assert len(str(footer.content)) <= footer.size.width
-        await driven.press("v")
+        await driven.press("i")
         await driven.click_card("#check-picture", 4)
         assert driven.read("#headline") == "? NUMBER 4"
 
-    drive(LARGE, script, PIXELS)
+    drive(LARGE, script, PIXELS, menu_keys={})
 
 
 @pytest.mark.parametrize("look", [Appearance(ImageStyle.BLOCKS), PIXELS], ids=["text", "slow"])
@@ -184,10 +184,10 @@ def test_no_close_up_is_read_on_the_ui_thread(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
-        await driven.press("o", "c", "v")
+        await driven.press("o", "c", "i")
 
     monkeypatch.setattr("fieldcam.season.queries.strips.load_rectified_region", load)
-    drive(LARGE, script, PIXELS)
+    drive(LARGE, script, PIXELS, menu_keys={})
     assert threads and threading.current_thread() not in threads
 
 

@@ -328,7 +328,7 @@ def test_code_can_be_inverted_for_a_light_terminal(
 
     async def script(driven: AppDriver) -> None:
         await driven.app.push_screen(LinkDialog(lambda: link))
-        await driven.press("i")
+        await driven.press("f3")
         lines = [line.ljust(SMALL[0]) for line in driven.text.splitlines()]
         is_inked = [[cell in half for cell in line] for line in lines for half in ("▀█", "▄█")]
         screenshot = np.where(is_inked, 0, 255).astype(np.uint8).repeat(8, 0).repeat(8, 1)

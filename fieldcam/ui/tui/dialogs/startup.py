@@ -35,10 +35,10 @@ class StartupPrompt(BaseApp[bool]):
 
 
 class RecoverPrompt(StartupPrompt):
-    """The prompt to recover a data folder. Only R changes anything."""
+    """The prompt to recover a data folder. Only Y changes anything."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "recover", "Recover")]
-    buttons = (("Q  Quit", "quit"), ("R  Recover", "recover"))
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "recover", "Recover")]
+    buttons = (("Q  Quit", "quit"), ("Y  Recover", "recover"))
     footnote = RECOVERY_EXPLANATION
 
     def action_recover(self) -> None:
@@ -47,10 +47,10 @@ class RecoverPrompt(StartupPrompt):
 
 
 class MissingImagesPrompt(StartupPrompt):
-    """The prompt to continue although images are missing. Only G continues."""
+    """The prompt to continue although images are missing. Only Y continues."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Continue")]
-    buttons = (("Q  Quit", "quit"), ("G  Go on", "go_on"))
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "go_on", "Go on")]
+    buttons = (("Q  Quit", "quit"), ("Y  Go on", "go_on"))
     footnote = "If the images are lost, continue. The measured sizes are kept."
 
     def action_go_on(self) -> None:

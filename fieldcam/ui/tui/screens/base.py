@@ -21,6 +21,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import WalkRoute, cluster_name
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.base_app import BaseApp
+from fieldcam.ui.terminal.keys import KeyCommand, list_key_commands
 from fieldcam.ui.tui.dialogs.basic import PresetDialog
 from fieldcam.ui.tui.widgets.basic import WIDE_COLUMNS, KeyFooter, PlainText, TopBar
 from fieldcam.ui.views.notices import Notice
@@ -46,8 +47,13 @@ class FullScreen(Screen[None]):
     """The message in the status line."""
 
     def is_data_action(self, action: str) -> bool:
-        """Return whether a binding's action, such as "match(2)", changes data at once."""
+        """Return whether a binding's action, such as "control('bare')", changes data at once."""
         return action.partition("(")[0] in self.DATA_ACTIONS
+
+    def list_help(self) -> list[KeyCommand]:
+        """Return the commands of the help page. Its own key is in the footer."""
+        commands = list_key_commands(self)
+        return [command for command in commands if command.key and command.action != "help"]
 
     def compose(self) -> ComposeResult:
         """Yield the hidden too-small warning, the top bar, the body and the footer."""

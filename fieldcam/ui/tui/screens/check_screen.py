@@ -25,7 +25,7 @@ from fieldcam.ui.tui.dialogs.history import HistoryDialog
 from fieldcam.ui.tui.dialogs.walk import ask_for_count
 from fieldcam.ui.tui.screens.base import Page, format_place
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
-from fieldcam.ui.tui.widgets.check import CheckPanel
+from fieldcam.ui.tui.widgets.check import MAX_BUTTONS, CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.check.list_check import ListCheck
@@ -37,33 +37,37 @@ from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
 
 CHECK_KEYS = {
-    Control.CONFIRM: ("y", "Confirm", "Confirm, also a fall"),
-    Control.DENY: ("n", "Deny", "Answer no"),
-    Control.EARLIER: ("e", "Earlier", "The earlier list is wrong"),
+    Control.CONFIRM: ("y", "Yes", "Yes: the large button"),
+    Control.DENY: ("n", "No", "No: the other answer"),
+    Control.EARLIER: ("less_than_sign", "Earlier", "The earlier list is wrong"),
     Control.HIDDEN: ("h", "Hidden", "One is hidden"),
-    Control.ADD: ("a", "Add", "Add the gray ring"),
     Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),
     Control.MEASURE: ("z", "Measure", "Measure a fruit"),
     Control.MATCH: ("equals_sign", "Match", "Match it with the last visit"),
     Control.BARE: ("f", "Fallen", "The cluster is bare"),
     Control.REOPEN: ("l", "Reopen", "Reopen the list"),
-    Control.CLOSE_UPS: ("v", "Close-ups", "Close-ups of both visits"),
+    Control.CLOSE_UPS: ("i", "Close-ups", "Close-ups of both visits"),
     Control.LARGER: ("plus", "Larger", "Make the circle larger"),
     Control.SMALLER: ("minus", "Smaller", "Make the circle smaller"),
 }
+ARROW_BINDINGS = [
+    Binding("left", "move(-1, 0)", "Previous photo", show=False, tooltip="Previous photo"),
+    Binding("right", "move(1, 0)", "Next photo", show=False, tooltip="Next photo"),
+    Binding("up", "move(0, -1)", "Previous fruitlet", show=False, tooltip="Previous fruit"),
+    Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
+]
 CHECK_BINDINGS = [
-    Binding("enter", "confirm", "Confirm list", show=False, tooltip="Confirm the list"),
+    Binding("enter", "confirm", "Confirm", show=False, tooltip="Confirm the list"),
     *(
         Binding(keys, f"control('{control}')", name, show=False, tooltip=tooltip)
         for control, (keys, name, tooltip) in CHECK_KEYS.items()
     ),
-    Binding("left", "move(-1, 0)", "Previous view", show=False, tooltip="Previous view"),
-    Binding("right", "move(1, 0)", "Next view", show=False, tooltip="Next view"),
-    Binding("up", "move(0, -1)", "Previous fruitlet", show=False, tooltip="Previous fruit"),
-    Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
+    *ARROW_BINDINGS,
     Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
     Binding("b", "app.browser", "Browser", tooltip="Sharp picture in the browser"),
 ]
+UNIT_LETTERS = frozenset("min")
+"""The letters of "mm" and "in", which are no commands after a number."""
 CHECK_GROUP = "check"
 """The group of the workers that load a list's photos."""
 SETTLE_S = REPEAT_S
@@ -131,6 +135,12 @@ class CheckingPage(Page):
     def _find_key(self, control: Control) -> str:
         return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
 
+    def list_shown_actions(self) -> set[str]:
+        """Return the actions whose keys the check shows on its buttons or beside its photo."""
+        buttons = self.check_view.list_buttons(MAX_BUTTONS) if self.check_view else ()
+        controls = (f"control('{button.control}')" for button in buttons)
+        return {"confirm", *controls, *(binding.action for binding in ARROW_BINDINGS)}
+
     def show_measured(self, measured: Measured) -> None:
         """Pass the answer to a measurement by hand to the check."""
         self.run_in_check(partial(self.check.on_measured, measured))
@@ -151,8 +161,10 @@ class CheckingPage(Page):
         return super().check_action(action, parameters)
 
     def on_key(self, event: Key) -> None:
-        """Notice a typed number, which ends with any key that is not text."""
+        """Notice a typed number and its unit, which end with any key that is not text."""
         if event.is_printable:
+            if self._has_digits and event.key.lower() in UNIT_LETTERS:
+                event.stop()
             self._has_digits |= event.key.isdigit()
             return
         if self._has_digits and event.key == "enter":

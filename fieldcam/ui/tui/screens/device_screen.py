@@ -11,6 +11,7 @@ from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
 from fieldcam.season.commands.state import WalkState
+from fieldcam.ui.terminal.keys import MENU_BINDING
 from fieldcam.ui.tui.screens.base import Page
 from fieldcam.ui.tui.text.device import (
     describe_battery,
@@ -38,10 +39,9 @@ class DeviceScreen(Page):
 
     TITLE = "Device"
     about = "The Device screen shows the status of the camera, calibration and analysis."
-    DATA_ACTIONS = frozenset({"restart"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,i", "app.pop_screen", "Back", tooltip="Back"),
-        Binding("r", "restart", "Restart analysis", tooltip="Restart the analysis"),
+        Binding("escape", "app.pop_screen", "Back", tooltip="Back"),
+        MENU_BINDING,
     ]
 
     def __init__(
@@ -65,10 +65,6 @@ class DeviceScreen(Page):
         self.load_in_background(
             partial(load_device_status, state.folder), partial(self._set_equipment, state)
         )
-
-    def action_restart(self) -> None:
-        """Restart the analysis worker."""
-        self.walk.restart_analysis()
 
     def _set_equipment(self, state: WalkState, found: EquipmentStatus) -> None:
         """Show the equipment status, and recheck the tag sizes if there are new results."""

@@ -183,10 +183,10 @@ class ForecastScreen(BaseForecastScreen, Page):
         " Select one and press Enter to open it."
     )
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,g", "app.leave_page", "Back", tooltip="Back"),
+        Binding("escape", "app.leave_page", "Back", tooltip="Back"),
         Binding("equals_sign", "matches", "Match", tooltip="Uncertain matches"),
         Binding("c", "app.check", "Check", tooltip="Go through the lists to check"),
-        Binding("p", "app.report", "Report", tooltip="Write the printable report"),
+        Binding("ctrl+s", "app.report", "Report", tooltip="Write the printable report"),
         Binding("enter", "open", "Open", show=False, tooltip="Open the selected cluster"),
     ]
 

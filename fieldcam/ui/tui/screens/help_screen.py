@@ -30,7 +30,9 @@ class HelpScreen(InfoDialog):
     def body(self) -> ComposeResult:
         """Yield the screen's purpose, and its keys. Names wrap, so that none is cut off."""
         style = resolve_style("bold $primary", self.app.theme_variables)
-        cells = [(Text(command.key, style), Text(command.name)) for command in self._commands]
+        cells = [
+            (Text(command.key, style), Text(command.description)) for command in self._commands
+        ]
         columns = 1 if len(cells) <= MAX_SINGLE_COLUMN else 2
         rows = math.ceil(len(cells) / columns)
         table = Table.grid(padding=(0, 1), expand=columns > 1)

@@ -77,11 +77,11 @@ class ImportScreen(FullScreen):
         Binding("y", "use", "Use", tooltip="Use this pass, and not the other"),
         Binding("n", "leave_out", "Leave out", tooltip="Leave this pass out"),
         Binding("f", "bare", "Bare", tooltip="All of this cluster's fruit has fallen"),
-        Binding("d", "redate", "Day", tooltip="Give this pass another day"),
-        Binding("b", "move", "Block", tooltip="Give this pass another block"),
+        Binding("ctrl+d", "redate", "Day", tooltip="Give this pass another day"),
+        Binding("at", "move", "Block", tooltip="Give this pass another block"),
         Binding("o", "leave('ROUTE')", "Route", tooltip="See the clusters"),
         Binding("c", "leave('CHECK')", "Check", tooltip="Go through the lists to check"),
-        Binding("g", "leave('ADVICE')", "Advice", tooltip="See the advice"),
+        Binding("g", "leave('ADVICE')", "Forecast", tooltip="Forecast: thin again?"),
     ]
 
     def __init__(self, request: ImportRequest, today: date) -> None:

@@ -28,7 +28,7 @@ class SetUpScreen(FullScreen):
     about = f"Setup: {HINT[0].lower()}{HINT[1:]}"
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,e", "app.walk", "To the walk", tooltip="To the walk"),
+        Binding("escape", "app.walk", "To the walk", tooltip="To the walk"),
         Binding("enter", "change", "Change", priority=True, tooltip="Change the selected line"),
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
     ]

@@ -31,10 +31,9 @@ class SpreadsheetScreen(BaseForecastScreen):
 
     about = "This screen shows whether to spray again, and why. The spreadsheet is never changed."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("c", "crop", "Change", tooltip="Change the target, spray, dates or columns"),
-        Binding("r", "crop", "Reload", tooltip="Read the spreadsheet again"),
-        Binding("p", "report", "Report", tooltip="Open the printable report"),
-        Binding("d", "app.switch_theme", "Theme", show=False, tooltip="Day or night colors"),
+        Binding("e", "crop", "Setup", tooltip="Change the target, spray, dates or columns"),
+        Binding("f5", "crop", "Reload", tooltip="Read the spreadsheet again"),
+        Binding("ctrl+s", "report", "Report", tooltip="Open the printable report"),
     ]
 
     def __init__(self, data: Path, sheet: Spreadsheet, today: date) -> None:

@@ -34,7 +34,7 @@ from fieldcam.ui.tui.screens.import_screen import ImportScreen
 from fieldcam.ui.tui.screens.spreadsheet_screen import SpreadsheetScreen
 from fieldcam.ui.tui.screens.sync_control import SyncControl
 from fieldcam.ui.tui.screens.tasks import Chosen, Task
-from fieldcam.ui.tui.text.start import STEP_TEXTS, Step, choose_step, format_block_rows
+from fieldcam.ui.tui.text.start import STEP_KEYS, STEP_TEXTS, Step, choose_step, format_block_rows
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, titled
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.notices import Notice
@@ -44,7 +44,7 @@ MAX_SPREADSHEETS = 20
 STEP_TEXT_CHARS = 60
 TABLE_FRAME_CHARS = 11
 """The border, the scroll bar and the padding of four columns."""
-NO_FORECAST = "A forecast needs two visits. Walk a block, or open a spreadsheet with C."
+NO_FORECAST = "A forecast needs two visits. Walk a block, or open a spreadsheet with M."
 DRIVES_EVERY_S = 3.0
 Choices = Mapping[str, Callable[[], object]]
 """The lines of a dialog, and what each does."""
@@ -63,8 +63,11 @@ class StartScreen(FullScreen):
         Binding("enter", "choose", "Choose", tooltip="Choose the selected row"),
         Binding("up", "move(-1)", "Up", show=False),
         Binding("down", "move(1)", "Down", show=False),
-        *(Binding(step[0].lower(), step.lower(), step, show=False, tooltip=step) for step in Step),
-        Binding("n", "new_block", "New block", tooltip="New block"),
+        *(
+            Binding(key, step.lower(), step, show=False, tooltip=step)
+            for step, key in STEP_KEYS.items()
+        ),
+        Binding("ctrl+n", "new_block", "New block", tooltip="New block"),
         MENU_BINDING,
         Binding("q", "app.quit", "Quit", tooltip="Quit"),
     ]
@@ -121,7 +124,13 @@ class StartScreen(FullScreen):
         rows = []
         for step, text in STEP_TEXTS.items():
             description = text.format(remote=remote).ljust(STEP_TEXT_CHARS)
-            rows.append([(step[0], "bold $primary"), (step, "bold"), (description, "$secondary")])
+            rows.append(
+                [
+                    (STEP_KEYS[step].upper(), "bold $primary"),
+                    (step, "bold"),
+                    (description, "$secondary"),
+                ]
+            )
         self.query_one("#steps", Table).fill("<<<", rows)
 
     @work(exclusive=True, group="seasons")

@@ -18,7 +18,7 @@ from fieldcam.season.queries.history import load_last_photo
 from fieldcam.types.state import CameraState
 from fieldcam.ui.terminal.appearance import Switch
 from fieldcam.ui.terminal.base_app import BaseApp
-from fieldcam.ui.terminal.keys import MENU_BINDING, SHUTTER_BINDING, bind_to_menu
+from fieldcam.ui.terminal.keys import MENU_BINDING, SHUTTER_BINDING, KeyCommand, bind_to_menu
 from fieldcam.ui.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
 from fieldcam.ui.tui.screens.base import RoutePage
@@ -49,6 +49,7 @@ class WalkScreen(RoutePage, CheckingPage):
     about = (
         "Aim at a tag from the front. At the tone, draw one oval around the cluster."
         "\nThen check its list on the picture, or aim at the next tag."
+        "\nA check shows its other keys on its buttons."
     )
     skip_hint = "scan it instead."
     follows_camera = True
@@ -62,12 +63,12 @@ class WalkScreen(RoutePage, CheckingPage):
         Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
         MENU_BINDING,
         bind_to_menu("Skip", "skip", "Skip the cluster that is due"),
-        bind_to_menu("Next tree", "next_tree", "Next tree"),
-        bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),
-        bind_to_menu("Note", "note", "Note on the photo"),
-        bind_to_menu("Automatic", "automatic", "Automatic photos on, off"),
-        bind_to_menu("Previous tag", "step(-1)", "Previous tag"),
-        bind_to_menu("Next tag", "step(1)", "Next tag"),
+        bind_to_menu("Next tree", "next_tree", "Go to the next tree"),
+        bind_to_menu("Tag", "correct_tag", "Correct the tag of the last loop"),
+        bind_to_menu("Note", "note", "Write a note on the photo"),
+        bind_to_menu("Automatic", "automatic", "Automatic photos on or off"),
+        bind_to_menu("Previous tag", "step(-1)", "Go back along the route"),
+        bind_to_menu("Next tag", "step(1)", "Go on along the route"),
         *CHECK_BINDINGS,
         Binding("escape", "back", "Back", show=False),
     ]
@@ -303,6 +304,11 @@ class WalkScreen(RoutePage, CheckingPage):
         if action == "check" and (self.check_view or not (self.view and self.view.can_check)):
             return False
         return super().check_action(action, parameters)
+
+    def list_help(self) -> list[KeyCommand]:
+        """Return the commands of the help page, without those whose key the check shows."""
+        shown = self.list_shown_actions()
+        return [command for command in super().list_help() if command.action not in shown]
 
     def action_shoot(self) -> None:
         """Take a photo."""

@@ -123,7 +123,7 @@ def describe_worker(status: AnalysisStatus) -> Iterator[StatusLine]:
     restarts = f"restarts {status.restarts}, pending {status.pending}"
     off = status.state is AnalysisState.STOPPED
     yield StatusLine(
-        "analysis", f"{status.state}, {restarts}{'; R starts it again' if off else ''}", off
+        "analysis", f"{status.state}, {restarts}{'; restart it in the menu' if off else ''}", off
     )
     yield StatusLine("", f"last error: {status.last_error}" if status.last_error else "no error")
 

@@ -36,7 +36,7 @@ def build_advice_band(summary: ForecastSummary) -> Band:
     if advice.condition is not None:
         sentence = f"Only {advice.condition}. {sentence} Press A to enter your last spray."
     elif advice.cause is WarningCode.UNREAD:
-        sentence += " Press C to see it."
+        sentence += " Press E to see it."
     elif advice.question is Question.EMPTY_SCANS:
         sentence += " Press C to check them."
     elif advice.question is not None or summary.plan is None or not summary.plan.target_fruit:

@@ -23,7 +23,7 @@ WELCOME = "Press W to size tagged clusters, or D to watch the demo."
 
 
 class Step(StrEnum):
-    """A row of the Start screen. Its key is its first letter."""
+    """A row of the Start screen."""
 
     WALK = "Walk"
     SYNC = "Sync"
@@ -33,6 +33,14 @@ class Step(StrEnum):
     DEMO = "Demo"
 
 
+STEP_KEYS = {
+    Step.WALK: "w",
+    Step.SYNC: "s",
+    Step.FORECAST: "g",
+    Step.CALIPERS: "m",
+    Step.VIDEOS: "v",
+    Step.DEMO: "d",
+}
 STEP_TEXTS = {
     Step.WALK: "Size tagged clusters with the stereo camera",
     Step.SYNC: "Copy photos and records to {remote}",

@@ -69,7 +69,7 @@ class LinkDialog(PromptDialog[None]):
     """A dialog that shows a link until it is used or expires."""
 
     TITLE = "Viewfinder"
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("i", "invert", "Invert")]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("f3", "invert", "Invert")]
     hint = "esc Back"
 
     def __init__(self, get_link: Callable[[], str]) -> None:
@@ -94,7 +94,7 @@ class LinkDialog(PromptDialog[None]):
                     yield picture
                 else:
                     yield PlainText(format_qr(link), id="qr")
-                    steps += "\n\nIf the code's border is dark, press I to invert it."
+                    steps += "\n\nIf the code's border is dark, press F3 to invert it."
                 yield PlainText(steps, id="steps")
         yield PlainText(link, id="link")
 

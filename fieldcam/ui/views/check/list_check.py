@@ -204,7 +204,7 @@ class ListCheck:
             return self._show_row(view, step)
         add = partial(self._send, checks.include, self._browser.shown, step)
         band = Band(Tone.ASK, "? NOT LISTED", "Is it the cluster's?")
-        return replace(view, band=band, main=(Action(Control.ADD, "Add", add),))
+        return replace(view, band=band, main=(Action(Control.CONFIRM, "Add", add),))
 
     def _show_list(self, view: CheckView) -> CheckView:
         listed = self._browser.listed

@@ -22,7 +22,6 @@ class Control(StrEnum):
     EARLIER = "earlier"
     HIDDEN = "hidden"
     BARE = "bare"
-    ADD = "add"
     REMOVE = "remove"
     MEASURE = "measure"
     MATCH = "match"
