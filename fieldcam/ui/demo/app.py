@@ -54,7 +54,7 @@ INTRODUCTION = (
     "4. The forecast says whether to thin again.\n"
     "5. The data is synced to a drive, and an office confirms it.",
     "Two of the 40 clusters are filmed, and the others are samples. During the walk, P pauses,"
-    " and B opens a sharp picture in your browser.",
+    " and B opens a sharp photo in your browser.",
 )
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."

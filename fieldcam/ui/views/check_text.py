@@ -25,7 +25,7 @@ AMBIGUITIES = {
 }
 DISAGREEMENTS = {
     Disagreement.CONFLICT: "Two people changed this list differently.",
-    Disagreement.REPLACED: "A new scan has dropped its corrections.",
+    Disagreement.REPLACED: "A new loop has dropped its corrections.",
     Disagreement.NEW_FRUIT: "More fruit was found since the last edit.",
     Disagreement.LOST_FRUIT: "A listed fruitlet is no longer detected.",
     Disagreement.OTHER_VIEWS: "Later photos show other fruit.",
@@ -34,7 +34,7 @@ DISAGREEMENTS = {
     Disagreement.CALIPERS: "A caliper entry does not fit the list.",
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
-LINK_QUESTION = "Is the ringed fruit in both pictures one cluster?"
+LINK_QUESTION = "Is the ringed fruit in both photos one cluster?"
 
 
 class Speed(StrEnum):
@@ -83,7 +83,7 @@ def name_unsettled(listed: FruitletList) -> str:
 def format_choice(row: ListedFruitlet, view: EntryId) -> str:
     """Say what can be done with a fruitlet that was selected in a view."""
     if row.refs and all(ref.view != view for ref in row.refs):
-        return "Other views show it, and its mark is where it should be."
+        return "Other photos show it, and its mark is where it should be."
     if row.refs and row.diameter_mm is None:
         return "Measure it, or remove it if it is not this cluster's."
     return "Remove it if it is not a fruitlet of this cluster."

@@ -40,9 +40,9 @@ def to_notice(event: messages.Message) -> Notice | None:
             text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
             return Notice(text, tune=Tune.PHOTO, is_routine=True)
         case PassStarted(tag_id):
-            return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.CIRCLE, is_routine=True)
+            return Notice(f"{_format_cluster(tag_id)}: loop.", tune=Tune.CIRCLE, is_routine=True)
         case PassEnded(tag_id, views):
-            text = f"{_format_cluster(tag_id)}: the pass took {format_count(views, 'view')}."
+            text = f"{_format_cluster(tag_id)}: the loop took {format_count(views, 'photo')}."
             return Notice(text, tune=Tune.STOP, is_routine=True)
         case VerdictReady(_, tag_id, verdict, duration_ms, step):
             outcome = f"photo {verdict.status}" if step is None else step

@@ -87,7 +87,9 @@ def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
         case ScanPhase.NO_CLUSTER:
             return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
         case ScanPhase.SKIPPED:
-            return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
+            return Band(
+                Tone.PLAIN, "○ SKIPPED", f"Press Space to photograph it. {_format_next(state)}"
+            )
         case ScanPhase.BARE:
             sentence = f"This cluster has no fruit. {_format_next(state)}"
             has_photos = bool(listed.used)
@@ -113,10 +115,10 @@ def format_views(listed: FruitletList, is_live: bool = False) -> str:
     """Format the usable views and, for single photos, how many more are probably needed."""
     taken = len(listed.used)
     if is_live or not listed.next_step.is_move:
-        return format_count(taken, "view") if taken else ""
+        return format_count(taken, "photo") if taken else ""
     is_open = any(row.before is None for row in listed.fruitlets)
     needed = max(taken + 1, FIRST_VISIT_VIEWS * is_open)
-    return f"{'■ ' * taken}{'□ ' * (needed - taken)}view {taken + 1} of {needed}"
+    return f"{'■ ' * taken}{'□ ' * (needed - taken)}photo {taken + 1} of {needed}"
 
 
 def build_end_band(state: WalkState) -> Band:
@@ -141,7 +143,7 @@ def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band |
         headline = "NO CAMERA"
         sentence = f"{cause} Press Esc to go back, or M to use calipers."
     elif is_picture_lost:
-        headline = "NO PICTURE"
+        headline = "NO PREVIEW"
         sentence = "The camera sends no usable frames. Check its cable, and use no hub."
     elif state.analysis.state is AnalysisState.STOPPED:
         headline = "NO ANALYSIS"

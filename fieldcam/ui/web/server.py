@@ -267,9 +267,9 @@ class ViewfinderServer:
     async def _serve_picture(self, request: web.Request) -> web.Response:
         pictures = {} if self._update is None else self._update.pictures
         if (render := pictures.get(request.match_info["name"])) is None:
-            return _refuse(404, "This picture is no longer shown.")
+            return _refuse(404, "This photo is no longer shown.")
         if (jpeg := await self._encode(render, STILL_QUALITY)) is None:
-            return _refuse(404, "This picture cannot be shown.")
+            return _refuse(404, "This photo cannot be shown.")
         return web.Response(body=jpeg, content_type="image/jpeg", headers=HEADERS)
 
     async def _encode(self, render: Renderer, quality: int) -> bytes | None:

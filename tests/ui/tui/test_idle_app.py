@@ -49,6 +49,6 @@ def test_paused_walk_stops_watching_its_picture_until_it_resumes() -> None:
         screen.toggle_pause()
         await wait_until(lambda: count_intervals() == idle_count)
         screen.toggle_pause()
-        await wait_until(lambda: "NO PICTURE" in driven.text)
+        await wait_until(lambda: "NO PREVIEW" in driven.text)
 
     drive(SMALL, script)

@@ -27,7 +27,7 @@ def test_clips_lead_to_the_route_and_the_advice(phone_season: PhoneSeason, tmp_p
         grower.drop(phone_season.clips[1])
         await grower.press("Which block", "enter")
         await grower.fill_in("Day (optional)", "")
-        await grower.see("4 sizes in 1 scan")
+        await grower.see("4 sizes in 1 list")
         await grower.press("No cluster needs", "o")
         await grower.see("4/4")
         await grower.press("4/4", "v")
@@ -103,7 +103,7 @@ def test_each_held_pass_of_a_messy_folder_is_settled_in_the_app(phone: Phone) ->
         await grower.press("1 HELD", "y")
         await grower.press("is withdrawn", "n")
         await grower.press("1 HELD", "n")
-        await grower.press("28 sizes in 7 scans", "y")  # That takes the answer back.
+        await grower.press("28 sizes in 7 lists", "y")  # That takes the answer back.
         await grower.see("1 HELD")
 
     for number, tag_id in enumerate((8, 9)):

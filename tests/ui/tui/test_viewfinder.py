@@ -215,7 +215,7 @@ def test_picture_that_has_stopped_is_removed_and_heard_each_time(clock_s: list[f
             assert phone.content.is_live
             clock_s[0] += 3
             await wait_until(lambda: not phone.content.is_live)
-            assert (phone.content.gauge, phone.content.headline) == (None, "✗ NO PICTURE")
+            assert (phone.content.gauge, phone.content.headline) == (None, "✗ NO PREVIEW")
 
     assert drive(SMALL, script).sound.played == [Tune.ERROR] * 2
 
@@ -230,7 +230,7 @@ def test_slow_photo_removes_the_picture_without_an_alarm(clock_s: list[float]) -
         await driven.send(AIM)
         assert Tune.ERROR not in driven.sound.played
         clock_s[0] = 6
-        await wait_until(lambda: phone.content.headline == "✗ NO PICTURE")
+        await wait_until(lambda: phone.content.headline == "✗ NO PREVIEW")
 
     drive(SMALL, script)
 

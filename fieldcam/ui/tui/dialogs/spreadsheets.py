@@ -37,7 +37,7 @@ USUAL_TREES, USUAL_CLUSTERS = 5, 14
 MAX_CLUSTERS_PER_TREE = 100
 _DATE, _SIZE = "DATE", "SIZE"
 """Stand-ins for the roles that have to be typed."""
-_MARKS = {"The fruitlet dropped": "fallen", "It was not measured": "unmeasured"}
+_MARKS = {"The fruitlet fell": "fallen", "It was not measured": "unmeasured"}
 _ROLES = {
     "column": {
         "The sizes of one visit": _DATE,
@@ -133,7 +133,7 @@ async def review_spreadsheet(
         try:
             table = await asyncio.to_thread(read_spreadsheet, sheet)
         except SeveralGroupsError as error:
-            question = "This file has several blocks. Which one do you want advice for?"
+            question = "This file has several blocks. Which one do you want a forecast for?"
             index = await app.push_screen_wait(ChoiceDialog(question, error.names))
             current = None if index is None else replace(sheet, group=error.names[index])
             current = next(

@@ -51,7 +51,7 @@ class MissingImagesPrompt(StartupPrompt):
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "go_on", "Go on")]
     buttons = (("Q  Quit", "quit"), ("Y  Go on", "go_on"))
-    footnote = "If the images are lost, continue. The measured sizes are kept."
+    footnote = "If the photos are lost, continue. The measured sizes are kept."
 
     def action_go_on(self) -> None:
         """Exit with consent to continue."""

@@ -64,7 +64,7 @@ CHECK_BINDINGS = [
     ),
     *ARROW_BINDINGS,
     Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
-    Binding("b", "app.browser", "Browser", tooltip="Sharp picture in the browser"),
+    Binding("b", "app.browser", "Browser", tooltip="Sharp photo in the browser"),
 ]
 UNIT_LETTERS = frozenset("min")
 """The letters of "mm" and "in", which are no commands after a number."""

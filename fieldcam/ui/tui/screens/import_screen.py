@@ -70,15 +70,15 @@ class ImportScreen(FullScreen):
     DATA_ACTIONS = frozenset({"use", "leave_out", "bare"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Back", tooltip="Back to the start"),
-        Binding("up", "select(-1)", "Up", show=False, priority=True, tooltip="The pass above"),
-        Binding("down", "select(1)", "Down", show=False, priority=True, tooltip="The pass below"),
+        Binding("up", "select(-1)", "Up", show=False, priority=True, tooltip="The loop above"),
+        Binding("down", "select(1)", "Down", show=False, priority=True, tooltip="The loop below"),
         Binding("pagedown", "read(1)", "More", show=False, priority=True, tooltip="More notes"),
         Binding("pageup", "read(-1)", "Less", show=False, priority=True, tooltip="Earlier notes"),
-        Binding("y", "use", "Use", tooltip="Use this pass, and not the other"),
-        Binding("n", "leave_out", "Leave out", tooltip="Leave this pass out"),
+        Binding("y", "use", "Use", tooltip="Use this loop, and not the other"),
+        Binding("n", "leave_out", "Leave out", tooltip="Leave this loop out"),
         Binding("f", "bare", "Bare", tooltip="All of this cluster's fruit has fallen"),
-        Binding("ctrl+d", "redate", "Day", tooltip="Give this pass another day"),
-        Binding("at", "move", "Block", tooltip="Give this pass another block"),
+        Binding("ctrl+d", "redate", "Day", tooltip="Give this loop another day"),
+        Binding("at", "move", "Block", tooltip="Give this loop another block"),
         Binding("o", "leave('ROUTE')", "Route", tooltip="See the clusters"),
         Binding("c", "leave('CHECK')", "Check", tooltip="Go through the lists to check"),
         Binding("g", "leave('ADVICE')", "Forecast", tooltip="Forecast: thin again?"),
@@ -280,7 +280,7 @@ class ImportScreen(FullScreen):
         if conflicts:
             names = " and ".join(conflict.name for conflict in conflicts)
             question = (
-                f"Use this pass of {format_day(row.strip.day)} in place of that of {names}? If that"
+                f"Use this loop of {format_day(row.strip.day)} in place of that of {names}? If that"
                 " is imported, it is withdrawn with your corrections to it."
             )
             if not await self.app.push_screen_wait(YesNoDialog(question)):
@@ -322,7 +322,7 @@ class ImportScreen(FullScreen):
         scopes = _list_scopes(row, self._report.held) if row.hold_reason else {"": [row]}
         chosen: int | None = 0
         if len(scopes) > 1:
-            question = "Which passes does that apply to?"
+            question = "Which loops does that apply to?"
             chosen = await self.app.push_screen_wait(ChoiceDialog(question, list(scopes)))
         if chosen is not None:
             for import_row in list(scopes.values())[chosen]:
@@ -379,13 +379,13 @@ def _build_band(report: ImportReport) -> Band:
     if not (report.scans or report.retakes):
         return Band(Tone.BAD, "✗ NOTHING", "No cluster could be measured.")
     sizes = [scan.listed.count(Presence.SIZED) for scan in report.scans]
-    scans = format_count(sum(map(bool, sizes)), "scan")
+    scans = format_count(sum(map(bool, sizes)), "list")
     sentence = f"{format_count(sum(sizes), 'size')} in {scans}."
     unchecked = sum(scan.listed.needs_check for scan in report.scans)
     if unchecked:
         sentence += f" {format_count(unchecked, 'list')} to check: press C."
     elif report.scans:
-        sentence += " O opens the route, and G the advice."
+        sentence += " O opens the route, and G the forecast."
     if report.retakes:
         return Band(Tone.ASK, f"? {len(report.retakes)} AGAIN", sentence)
     if unchecked:

@@ -281,7 +281,7 @@ def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool
     left = sum(not is_adequate.get(stop.tag_id, stop.state.is_settled) for stop in route.stops)
     asked = f"{format_count(unchecked, 'list')} to check: press Tab."
     if not route.stops:
-        return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")
+        return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you photograph is added here.")
     if left:
         sentence = asked if unchecked else "Select a cluster and press Enter to go there."
         return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
@@ -292,7 +292,7 @@ def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool
     )
     if len(route.stops) < MIN_CLUSTERS and not has_baseline:  # Later ones would not count.
         band = replace(band, tone=Tone.ASK, headline="! TOO FEW")
-        sentences.append(f"Advice needs {MIN_CLUSTERS} clusters. Tag and measure more today.")
+        sentences.append(f"A forecast needs {MIN_CLUSTERS} clusters. Tag and measure more today.")
     if not any(sentences):
         sentences.append(band.sentence)
     if _list_to_count(state):

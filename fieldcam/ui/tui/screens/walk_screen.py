@@ -47,16 +47,16 @@ class WalkScreen(RoutePage, CheckingPage):
 
     TITLE = "Walk"
     about = (
-        "Aim at a tag from the front. At the tone, draw one oval around the cluster."
-        "\nThen check its list on the picture, or aim at the next tag."
+        "Aim at a tag from the front. At the tone, draw one loop around the cluster."
+        "\nThen check its list on the photo, or aim at the next tag."
         "\nA check shows its other keys on its buttons."
     )
-    skip_hint = "scan it instead."
+    skip_hint = "photograph it instead."
     follows_camera = True
     DATA_ACTIONS = frozenset({"shoot", "retake", "control", "undo", "redo", "next_tree"})
     BINDINGS: ClassVar[list[BindingType]] = [
         SHUTTER_BINDING,
-        Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
+        Binding("r,backspace", "retake", "Retake", tooltip="Discard the last loop"),
         Binding("c", "check", "Check", tooltip="Check the list"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last step"),
         Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
@@ -343,7 +343,7 @@ class WalkScreen(RoutePage, CheckingPage):
         if self.state is not None and self.state.tag_id is not None:
             ask_for_count(self.app, self.walk, self.state.tag_id, self.state.day)
         else:
-            self.show_notice(Notice("Scan a cluster first.", bad=True))
+            self.show_notice(Notice("Photograph a cluster first.", bad=True))
 
     def action_retake(self) -> None:
         """Discard the last pass, or the last single photo."""

@@ -12,7 +12,7 @@ from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.walk_text import build_end_band
 
 HEADINGS = ("<#", "before", "<", "  today", "change")
-KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."
+KEYS_WITHOUT_CAMERA = "G shows the forecast. Esc returns to the start."
 ABSENCES = {Presence.FALLEN: "fallen", Presence.NOT_SEEN: "not found"}
 
 

@@ -482,7 +482,7 @@ class WalkPresenter(PagePresenter):
         if state.shown is not None and not state.fruitlets.is_confirmed:
             actions["Retake"] = screen.action_retake
             if state.scan_state.is_known:  # A stray touch must not discard a finished scan.
-                band = text.build_question_band("Discard this scan, and take it again?")
+                band = text.build_question_band("Discard this loop, and take it again?")
                 actions["Retake"] = partial(self._ask, band, {}, {"Discard": screen.action_retake})
         if state.due_tag is not None:
             actions["Skip"] = partial(self._ask_to_skip, state.due_tag)

@@ -48,7 +48,7 @@ from fieldcam.ui.views.sketch import (
 
 PICTURE_GROUP = "picture"
 """The group of the workers that draw."""
-LOADING = "Loading the picture."
+LOADING = "Loading the photo."
 KITTY_CELL_PX = (8, 16)
 """The terminal scales these pictures, so no time is spent on the pixels of a sharp display."""
 COARSE_ZOOM = 2
@@ -225,7 +225,7 @@ class Picture(Widget):
         # live frame would stay in memory until the garbage collector ran.
         sketch = self._in_progress
         assert sketch is not None
-        drawn = Drawn(text="This picture cannot be shown.")
+        drawn = Drawn(text="This photo cannot be shown.")
         try:
             if not isinstance(sketch, StripSketch):
                 prepare = _draw_diagram if self.is_diagram else self.prepare

@@ -280,7 +280,7 @@ class ScanPanel(Horizontal):
         if directions is not None:
             rows = 5 if self.screen.has_class("-short") else 9
             self._map.show(directions, rows)
-            legend = "■ view  + camera" + ("  ? wanted" if directions.wanted else "")
+            legend = "■ photo  + camera" + ("  ? wanted" if directions.wanted else "")
             set_titles(self._map, "Directions", legend)
 
 

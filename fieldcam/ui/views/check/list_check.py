@@ -306,7 +306,7 @@ class ListCheck:
             if can_match(row, self._browser.listed):
                 actions.append(self._offer_match(row))
         else:
-            sentence = "It was not found. If the picture shows it, tap it there."
+            sentence = "It was not found. If the photo shows it, tap it there."
             keep = partial(self._send, checks.add_hidden, shown, number)
             actions.append(Action(Control.HIDDEN, "It is hidden", keep))
         band = Band(Tone.ASK, f"? NUMBER {number}", sentence)

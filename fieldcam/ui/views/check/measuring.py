@@ -189,7 +189,7 @@ class HandMeasurement:
             main = (Action(Control.CONFIRM, f"Use {size}", use, takes_enter=True),)
         elif outline is None and stage.measured is not None:
             sentence = (
-                f"{stage.measured.problem or 'It has no depth.'} Go back, and try another view."
+                f"{stage.measured.problem or 'It has no depth.'} Go back, and try another photo."
             )
         others = view.others
         if stage.pick is None:
