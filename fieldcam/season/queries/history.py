@@ -5,7 +5,7 @@ Sizes and counts are those of the fruitlet lists, so the screens show the data b
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import date
+from datetime import date, timedelta
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.season.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
@@ -172,7 +172,9 @@ def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCa
 def load_sheet_and_photo(
     season: StoredSeason, tag_id: int, day: date
 ) -> tuple[CaliperSheet, DisplayedCapture | None]:
-    """Load a cluster's caliper sheet for a day, and the photo that shows its fruitlets, if any."""
-    today = find_fullest_photo(season, [season.load_list(tag_id, day)])
-    photo = DisplayedCapture.load(season, today) if today else load_last_photo(season, tag_id, day)
+    """Load a cluster's caliper sheet for a day, and the photo that shows its numbers, if any.
+
+    That is the day's photo if the camera has measured the cluster, and otherwise an earlier one.
+    """
+    photo = load_last_photo(season, tag_id, day + timedelta(days=1))
     return load_caliper_sheet(season, tag_id, day), photo

@@ -6,8 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from support.factories.clusters import later, ring
 from support.requests import Request, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.revisited import TURNED, revisited
 from support.walks.stored import StoredWalk, small_store
 from textual.events import Paste
 
@@ -53,6 +55,26 @@ def test_a_fruitlet_has_the_same_number_on_every_screen(
             assert found == list(zip("12345", ("13", "12", "11", "10", "9"), strict=True))
 
     drive(LARGE, script)
+
+
+@pytest.mark.parametrize(
+    ("fruitlets", "day"),
+    [(None, "May 21"), (0, "May 21"), (6, "May 25")],
+    ids=["no loop", "failed loop", "measured"],
+)
+def test_last_measured_photo_shows_the_numbers(
+    tmp_path: Path, fruitlets: int | None, day: str
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(cluster.state)
+        await driven.press("m")
+        assert f"Photo, {day}" in driven.text
+        assert {placed.ring.text for placed in driven.get_drawn("#photo").placed} == set("123456")
+
+    with revisited(tmp_path) as cluster:
+        if fruitlets is not None:
+            cluster.photograph(cluster.visit, later(ring())[:fruitlets], TURNED)
+        drive(SMALL, script)
 
 
 def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
