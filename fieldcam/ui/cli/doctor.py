@@ -91,11 +91,12 @@ def check_clock() -> Check:
 def check_sound() -> Check:
     """Play the tune of a finished cluster, unless `FIELDCAM_SOUND` turns tones off."""
     from fieldcam.ui.terminal import sound
+    from fieldcam.ui.views.band import Tune
 
     if (choice := os.environ.get(sound.VARIABLE)) in ("none", "bell"):
         return Check("sound", Health.GOOD, f"{sound.VARIABLE} is {choice}")
     with closing(sound.Output(sound.SPEAKERS)) as output:
-        if not output.play(sound.synthesize(sound.Tune.DONE)):
+        if not output.play(sound.synthesize(Tune.DONE)):
             text = "no sound device works. Connect one; on Linux, also join the group audio."
             return Check("sound", Health.WARNING, text)
         sleep(0.5)

@@ -66,7 +66,7 @@ class KeyCommand:
     """The node that owns the action."""
 
 
-def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
+def list_key_commands(screen: Screen[None] | Screen[object]) -> tuple[KeyCommand, ...]:
     """Return the commands that have a tooltip, the screen's before the app's."""
     found: dict[str, KeyCommand] = {}
     for active in screen.active_bindings.values():

@@ -17,6 +17,7 @@ from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Answer
+from fieldcam.ui.tui.widgets.basic import Table
 
 pytestmark = pytest.mark.integration
 
@@ -51,7 +52,8 @@ def test_a_fruitlet_has_the_same_number_on_every_screen(
         await driven.send(state)
         for keys in ((), ("f6",), ("escape", "m")):
             await driven.press(*keys)
-            found = re.findall(r"(?:^| )(\d) (\d+)\.0", driven.read("Table"))
+            (table,) = (widget for widget in driven.visible if isinstance(widget, Table))
+            found = re.findall(r"(?:^| )(\d) (\d+)\.0", driven.read(table))
             assert found == list(zip("12345", ("13", "12", "11", "10", "9"), strict=True))
 
     drive(LARGE, script)

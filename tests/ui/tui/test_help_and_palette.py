@@ -75,7 +75,7 @@ def test_walk_help_has_at_most_14_keys_and_the_check_shows_the_rest(
         for command in list_key_commands(screen):
             if command.action.startswith("control") and command not in listed:
                 words = driven.read("#check-buttons").split()
-                assert ("Enter" if command.key == "Y" else "") in words or command.key in words
+                assert command.key in words or (command.key == "Y" and "Enter" in words)
 
     drive(SMALL, script, create=partial(FieldcamApp, data=tmp_path))
 

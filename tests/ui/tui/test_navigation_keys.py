@@ -21,6 +21,8 @@ from fieldcam.workflows.walk.messages import Saved
 from fieldcam.workflows.walk.setup import WalkSetup
 
 NO_IMAGES = Appearance(ImageStyle.NONE)
+SKIPPED_ACTIONS = ("app.focus", "switch_theme", "restart_analysis")
+"""They neither open a screen nor store anything."""
 PATHS = ("", "o", "f6", "g", "i", "e")
 """The keys that lead from the Walk screen to each screen."""
 
@@ -61,7 +63,7 @@ def list_keys(screen: FullScreen) -> list[str]:
         action = active.binding.action
         # The app's keys work alike on all screens, so they are tried on the Walk screen only.
         is_relevant = active.node is screen or key == "enter" or isinstance(screen, WalkScreen)
-        is_skipped = key in RESERVED_KEYS or action.startswith(("app.focus", "switch_theme"))
+        is_skipped = key in RESERVED_KEYS or action.startswith(SKIPPED_ACTIONS)
         if is_relevant and not is_skipped and not screen.is_data_action(action):
             # Keys that differ only in their argument, such as up and down, are tried once.
             keys[action.partition("(")[0] if "(" in action else key] = key

@@ -12,7 +12,7 @@ import pytest
 from support.factories.clusters import later, ring
 from support.factories.states import AIM, in_folder, live_frame, shown_with, verdict, with_step
 from support.requests import SHOOT, apply, by_number, do
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import LARGE, MENU_KEYS, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, revisited, without
 from support.walks.stored import START
 from textual.widgets import Input
@@ -89,7 +89,8 @@ def test_each_key_sends_one_command(tmp_path: Path, has_caps_lock: bool) -> None
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
         for key in " ".join(KEYS).split():
-            await driven.press(key.upper() if has_caps_lock and len(key) == 1 else key)
+            is_letter = len(key) == 1 and key not in MENU_KEYS
+            await driven.press(key.upper() if has_caps_lock and is_letter else key)
 
     assert by_number(drive(SMALL, script).walk.asked) == list(KEYS.values())
 

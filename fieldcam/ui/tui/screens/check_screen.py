@@ -262,7 +262,7 @@ class CheckScreen(CheckingPage):
         "Click a gray ring to add it, a numbered one to remove, measure or match it, or a\n"
         "fruit without a ring. Away from the tree, a confirmation does not say what fell."
     )
-    DATA_ACTIONS = frozenset({"control", "undo", "redo"})
+    DATA_ACTIONS = frozenset({"confirm", "control", "undo", "redo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
         Binding("tab", "next_list", "Next list", priority=True, tooltip="Next list to check"),
