@@ -4,15 +4,14 @@ The format is detected from the content: CameraInfo as printed or saved by ROS 1
 YAML or JSON, `ost.txt`, a Kalibr camchain, a camera_calibration tarball, or the factory
 calibration of a ZED or OAK camera.
 
-YAML is assembled from parser events into plain strings, lists and mappings. Size and depth are
-checked along the way, so an alias bomb is rejected before it is built and a file cannot run code.
+PyYAML's base loader makes only strings, lists and mappings, so a file cannot run code. Each
+document's size and depth are checked first, so an alias bomb is rejected before it is built.
 """
 
 import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
@@ -100,87 +99,31 @@ def parse_yaml_mappings(text: str) -> list[dict[str, Entry]]:
     return found
 
 
-@dataclass(slots=True)
-class _OpenContainer:
-    """A list or mapping that is still being parsed."""
-
-    entry: list[Entry] | dict[str, Entry]
-    anchor: str | None
-    parts: int = 1
-    key: str | None = None
-
-
-@dataclass(slots=True)
-class _Builder:
-    """A builder of one document from parser events."""
-
-    stack: list[_OpenContainer] = field(default_factory=list)
-    anchors: dict[str, tuple[Entry, int]] = field(default_factory=dict)
-    """Each anchor's entry and its number of parts."""
-    done: Entry | None = None
-
-    def open(self, entry: list[Entry] | dict[str, Entry], anchor: str | None) -> None:
-        """Start a nested YAML list or mapping, raising YamlError if nesting is too deep."""
-        if len(self.stack) >= MAX_YAML_DEPTH:
-            raise YamlError("is nested too deeply for a calibration")
-        self.stack.append(_OpenContainer(entry, anchor))
-
-    def close(self) -> None:
-        """Finish the innermost YAML list or mapping and add it to its parent."""
-        ended = self.stack.pop()
-        self.add(ended.entry, ended.parts, ended.anchor)
-
-    def use(self, anchor: str | None) -> None:
-        """Resolve a YAML alias by adding the value that was saved under `anchor`."""
-        if anchor is None or anchor not in self.anchors:
-            raise YamlError(f"uses the undefined alias {anchor!r}")
-        self.add(*self.anchors[anchor], None)
-
-    def add(self, entry: Entry, parts: int, anchor: str | None) -> None:
-        """Add a finished value to the open list or mapping, or make it the whole document.
-
-        `parts` is the number of items in the value, which counts toward the size limit. The value
-        is also saved under `anchor`, if given, for later aliases.
-        """
-        if anchor is not None:
-            self.anchors[anchor] = (entry, parts)
-        if not self.stack:
-            self.done = entry
-            return
-        holder = self.stack[-1]
-        holder.parts += parts
-        if holder.parts > MAX_YAML_PARTS:
-            raise YamlError("has too many entries for a calibration")
-        if isinstance(holder.entry, list):
-            holder.entry.append(entry)
-        elif holder.key is not None:
-            holder.entry[holder.key] = entry
-            holder.key = None
-        elif isinstance(entry, str):
-            holder.key = entry
-        else:
-            raise YamlError("has a key that is not plain text")
-
-
 def _parse_documents(text: str) -> Iterator[Entry]:
     """Yield each YAML document as nested dicts, lists and strings, within size limits."""
-    builder = _Builder()
+    documents = yaml.load_all(text, Loader=LOADER)
+    parts = 0
+    parts_by_anchor: dict[str | None, int] = {}
+    open_collections: list[tuple[str | None, int]] = []  # Each one's anchor and first part.
     for event in yaml.parse(text, Loader=LOADER):
         match event:
             case yaml.ScalarEvent():
-                builder.add(event.value, 1, event.anchor)
+                parts += 1
             case yaml.AliasEvent():
-                builder.use(event.anchor)
-            case yaml.SequenceStartEvent():
-                builder.open([], event.anchor)
-            case yaml.MappingStartEvent():
-                builder.open({}, event.anchor)
-            case yaml.SequenceEndEvent() | yaml.MappingEndEvent():
-                builder.close()
+                parts += parts_by_anchor.get(event.anchor, 1)
+            case yaml.CollectionStartEvent():
+                open_collections.append((event.anchor, parts))
+                parts += 1
+            case yaml.CollectionEndEvent():
+                anchor, first_part = open_collections.pop()
+                parts_by_anchor[anchor] = parts - first_part
             case yaml.DocumentEndEvent():
-                if builder.done is not None:
-                    yield builder.done
-                builder = _Builder()
+                yield next(documents)
+                parts = 0
+        if len(open_collections) > MAX_YAML_DEPTH:
+            raise YamlError("is nested too deeply for a calibration")
+        if parts > MAX_YAML_PARTS:
+            raise YamlError("has too many entries for a calibration")
 
 
 def is_ost(text: str) -> bool:
