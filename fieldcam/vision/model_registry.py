@@ -7,12 +7,15 @@ DATA/models, where they take precedence.
 import json
 import math
 import os
+import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from enum import StrEnum
 from hashlib import file_digest
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any, TypeVar
+
+import msgspec
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
@@ -30,6 +33,9 @@ BUNDLED_NETWORKS_NOTICE = (
     "The bundled networks have not yet been checked against calipers on real fruitlets."
 )
 CUSTOM_NETWORKS_NOTICE = "Sizes are measured with custom networks."
+# msgspec checks these limits when it reads a manifest. They also exclude NaN and infinity.
+Finite = Annotated[float, msgspec.Meta(ge=-sys.float_info.max, le=sys.float_info.max)]
+Positive = Annotated[float, msgspec.Meta(gt=0, le=sys.float_info.max)]
 
 
 class NetworkRole(StrEnum):
@@ -75,21 +81,21 @@ class ModelFile:
 class SegmentationModel(ModelFile):
     """A Mask R-CNN graph."""
 
-    score_threshold: float
+    score_threshold: Annotated[float, msgspec.Meta(gt=0, lt=1)]
     """Detections with a lower score are faint, and join no cluster."""
-    scale: float
+    scale: Positive = 1.0
     """Input pixels per image pixel."""
-    edge_bias_px: float
+    edge_bias_px: Finite = 0.0
     """The mean distance by which the masks' outlines lie outside the true edge."""
-    max_width_sd: float
+    max_width_sd: Positive = math.inf
     """The largest predicted relative width error of a detection that may join a cluster."""
-    uncertainty: Uncertainty
+    uncertainty: Uncertainty = field(default_factory=Uncertainty)
     backbone_sha256: str | None = None
     """The hash of the backbone whose features the graph takes, or None if it includes its own.
 
     Only such a graph can outline boxes that it is given, which measuring from a point needs.
     """
-    max_faint_width_sd: float = 0.0
+    max_faint_width_sd: Annotated[float, msgspec.Meta(ge=0, lt=1)] = 0.0
     """The largest predicted relative width error of a faint detection that is sized."""
 
 
@@ -97,14 +103,17 @@ class SegmentationModel(ModelFile):
 class StereoModel(ModelFile):
     """A RAFT-Stereo graph for one crop of the pair."""
 
-    search_px: float
+    search_px: Positive
     """The residual disparity must lie within plus or minus this, in input pixels."""
-    multiple: int
+    multiple: Annotated[int, msgspec.Meta(gt=0)]
     """Height and width of the input must be multiples of this."""
-    scale: float
+    scale: Positive
     """Input pixels per image pixel that the network was trained for."""
-    offset_px: int = 0
+    offset_px: Annotated[int, msgspec.Meta(ge=0)] = 0
     """The offset added to all disparities, because the network was not trained on negative ones."""
+
+
+Model = TypeVar("Model", bound=ModelFile)
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,8 +168,8 @@ def find_models(
                 "Reinstall fieldcam, or run `fieldcam models add`.",
             )
     return Models(
-        _parse_segmentation(entries[NetworkRole.SEGMENTATION]),
-        _parse_stereo(entries[NetworkRole.STEREO]),
+        _parse_settings(entries[NetworkRole.SEGMENTATION], SegmentationModel),
+        _parse_settings(entries[NetworkRole.STEREO], StereoModel),
     )
 
 
@@ -172,7 +181,7 @@ def verify_model(model: ModelFile) -> None:
             "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
         )
     expected = model.backbone_sha256 if isinstance(model, SegmentationModel) else None
-    if expected is not None and hash_file(BACKBONE_PATH) != expected:
+    if expected is not None and hash_file(BACKBONE_PATH) != expected.lower():
         raise ModelError(
             f"{BACKBONE_PATH} is not the backbone that {model.path.name} was trained with.",
             "Reinstall fieldcam. If this is a custom network, train it again.",
@@ -215,7 +224,9 @@ def describe_model(
     metadata = _read_sidecar(source) or _inherit_settings(role, data, shipped)
     metadata |= {"file": target.name, "sha256": digest, "added_from": source.name}
     model = ModelFile(role, target, digest, Origin.USER, dict(metadata))
-    return _parse_segmentation(model) if role is NetworkRole.SEGMENTATION else _parse_stereo(model)
+    if role is NetworkRole.SEGMENTATION:
+        return _parse_settings(model, SegmentationModel)
+    return _parse_settings(model, StereoModel)
 
 
 def _inherit_settings(role: NetworkRole, data: Path, shipped: Path | None) -> dict[str, Any]:
@@ -309,85 +320,26 @@ def _read_manifest(folder: Path) -> dict[str, Any]:
     return manifest
 
 
-def _parse_segmentation(model: ModelFile) -> SegmentationModel:
-    """Read a segmentation network's parameters from its metadata, or raise ModelError."""
-    threshold = _get_positive(model, "score_threshold")
-    backbone = model.metadata.get("backbone_sha256")
-    faint_sd = _require_finite(
-        model, "max_faint_width_sd", model.metadata.get("max_faint_width_sd", 0.0)
-    )
-    if not 0 <= faint_sd < 1:
+def _parse_settings(model: ModelFile, kind: type[Model]) -> Model:
+    """Add the settings in a network's metadata to its entry, or raise ModelError."""
+    entry = {member.name: getattr(model, member.name) for member in fields(ModelFile)}
+    try:
+        parsed = msgspec.convert({**model.metadata, **entry}, kind)
+    except msgspec.ValidationError as error:
         raise ModelError(
-            f"The {model.role} network's max_faint_width_sd is {faint_sd:g}, not a fraction.",
-            "Write 0.04 for 4%, or 0 to ignore faint detections.",
-        )
-    if threshold >= 1:
-        raise ModelError(f"The {model.role} network's score_threshold must be below 1.")
-    return SegmentationModel(
-        model.role,
-        model.path,
-        model.sha256,
-        model.origin,
-        model.metadata,
-        score_threshold=threshold,
-        scale=_get_positive(model, "scale", default=1.0),
-        edge_bias_px=_require_finite(
-            model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)
-        ),
-        max_width_sd=_get_positive(model, "max_width_sd", default=math.inf),
-        max_faint_width_sd=faint_sd,
-        uncertainty=_parse_uncertainty(model),
-        backbone_sha256=str(backbone).lower() if backbone else None,
-    )
-
-
-def _parse_uncertainty(model: ModelFile) -> Uncertainty:
-    """Read the parameters of the diameter error model from a network's manifest entry."""
-    parts = model.metadata.get("uncertainty", {})
-    known = [field.name for field in fields(Uncertainty)]
-    if not isinstance(parts, dict) or parts.keys() - known:
-        raise ModelError(
-            f"The {model.role} network's uncertainty may only contain {', '.join(known)}."
-        )
-    return Uncertainty(
-        **{name: _require_finite(model, name, value) for name, value in parts.items()}
-    )
-
-
-def _parse_stereo(model: ModelFile) -> StereoModel:
-    """Read a stereo network's parameters from its metadata, or raise ModelError."""
-    return StereoModel(
-        model.role, model.path, model.sha256, model.origin, model.metadata,
-        search_px=_get_positive(model, "search_px"),
-        multiple=_get_integer(model, "multiple"),
-        scale=_get_positive(model, "scale"),
-        offset_px=_get_integer(model, "offset_px") if model.metadata.get("offset_px") else 0,
-    )  # fmt: skip
-
-
-def _get_integer(model: ModelFile, name: str) -> int:
-    """Return the metadata value `name` as a positive integer, or raise ModelError."""
-    if not (value := _get_positive(model, name)).is_integer():
-        raise ModelError(f"The {model.role} network's {name} must be a whole number.")
-    return int(value)
-
-
-def _get_positive(model: ModelFile, name: str, default: float | None = None) -> float:
-    """Return the metadata value `name` as a positive number, or raise ModelError.
-
-    The value is required unless it has a `default`.
-    """
-    if default is not None and name not in model.metadata:
-        return default
-    if (value := _require_finite(model, name, model.metadata.get(name))) <= 0:
-        raise ModelError(f"The {model.role} network's {name} must be above zero.")
-    return value
-
-
-def _require_finite(model: ModelFile, name: str, value: object) -> float:
-    if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-        raise ModelError(f"The manifest has no valid {name} for the {model.role} network.")
-    return float(value)
+            f"The {model.role} network has an invalid setting: {error}.",
+            f"Correct it in the network's .onnx.json file or {MANIFEST_NAME}.",
+        ) from error
+    # msgspec would ignore a misspelled part, and the stated errors would then be wrong.
+    known = [member.name for member in fields(Uncertainty)]
+    parts = model.metadata.get("uncertainty", {}) if kind is SegmentationModel else {}
+    for name, value in parts.items():
+        if name not in known or not math.isfinite(value):
+            raise ModelError(
+                f"The {model.role} network's uncertainty has an invalid part {name}.",
+                f"Give it only finite numbers for {', '.join(known)}.",
+            )
+    return parsed
 
 
 def hash_file(path: Path) -> str:

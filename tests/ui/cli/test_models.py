@@ -92,11 +92,11 @@ def test_file_with_wrong_checksum_is_rejected(shipped: Path, damage: str) -> Non
         (("segmentation",), "a string", "no valid entry"),
         (("stereo", "file"), "../elsewhere.onnx", "lacks the name"),
         (("stereo", "sha256"), None, "lacks the name"),
-        (("stereo", "search_px"), None, "no valid search_px"),
-        (("stereo", "multiple"), True, "no valid multiple"),
-        (("stereo", "scale"), 0, "above zero"),
-        (("segmentation", "score_threshold"), float("nan"), "no valid score_threshold"),
-        (("segmentation", "score_threshold"), 40, "below 1"),
+        (("stereo", "search_px"), None, "invalid setting.*null.*search_px"),
+        (("stereo", "multiple"), True, "invalid setting.*bool.*multiple"),
+        (("stereo", "scale"), 0, "> 0.*scale"),
+        (("segmentation", "score_threshold"), float("nan"), "invalid setting.*score_threshold"),
+        (("segmentation", "score_threshold"), 40, "< 1.*score_threshold"),
     ],
 )
 def test_incomplete_manifest_is_rejected(
@@ -202,6 +202,8 @@ def test_environment_selects_precision(
         (NetworkRole.SEGMENTATION, "max_faint_width_sd", 4),
         (NetworkRole.SEGMENTATION, "uncertainty", {"a": 1}),
         (NetworkRole.SEGMENTATION, "uncertainty", 3),
+        (NetworkRole.SEGMENTATION, "uncertainty", {"least_mm": float("nan")}),
+        (NetworkRole.STEREO, "search_px", float("inf")),
         (NetworkRole.STEREO, "multiple", 0.5),
     ],
 )
