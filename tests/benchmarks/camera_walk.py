@@ -58,6 +58,7 @@ PICTURE = Figure("time between live pictures", "ms", limit=250)
 BROKEN_PLAIN = Figure("such loops in a plain terminal", "%", limit=0)
 UNLIMITED = APP_CPU, EMULATOR_CPU
 """These grow with the number of previews, and only explain the other figures."""
+TERMINAL_VARIABLES = {"COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
 MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
 
 
@@ -217,10 +218,10 @@ def walk_visit(
     """Start the app on the data in a folder, and walk the loops of one of the demo's visits."""
     (folder / "log").write_text("")
     hand = Hand()
-    command = logged_walk.__file__, folder, str(index), style
+    command = "-m", logged_walk.__name__, folder, str(index), style
     with (
         attach_camera(driver, VISITS[index].video, hand) as variables,
-        checkout.start_in_terminal(*command, variables=variables) as terminal,
+        checkout.start_in_terminal(*command, variables=variables | TERMINAL_VARIABLES) as terminal,
     ):
         operator = Operator(terminal, folder, hand, CpuMeter(terminal.pid))
         for kind in ("READY", "Analyzed"):

@@ -39,20 +39,25 @@ class Checkout:
         command = [sys.executable, "-P", *map(str, arguments)]
         return Terminal(lambda: os.execve(sys.executable, command, environment), TERMINAL_SIZE)
 
+    def run_python(self, *arguments: str | Path) -> str:
+        """Run Python with some arguments, and return what it prints."""
+        command = [sys.executable, "-P", *map(str, arguments)]
+        return subprocess.check_output(command, env=self.environment, text=True)
+
     def run_workload(self, name: str, *paths: Path) -> str:
         """Run a function of `workloads.py`, and return what it prints."""
-        command = [sys.executable, "-P", "-m", "benchmarks.workloads", name, *map(str, paths)]
-        return subprocess.check_output(command, env=self.environment, text=True)
+        return self.run_python("-m", "benchmarks.workloads", name, *paths)
 
 
 CURRENT = Checkout(ROOT)
 
 
 def extract_commit(commit: str, folder: Path) -> Checkout:
-    """Write a commit's app and workloads to a new folder, or raise InputError if it is missing."""
+    """Write a commit's app and drivers to a new folder, or raise InputError if it is missing."""
     if shutil.which("git") is None:
         raise InputError("The base commit cannot be read without git.", "Install git.")
-    command = "git", "archive", commit, "fieldcam", "models_onnx", "tests/benchmarks"
+    folders = "fieldcam", "models_onnx", "tests/benchmarks", "tests/support"
+    command = "git", "archive", commit, *folders
     archive = subprocess.run(command, cwd=ROOT, capture_output=True)
     if archive.returncode:
         raise InputError(

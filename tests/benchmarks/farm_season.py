@@ -2,6 +2,9 @@
 
 The results are synthetic and the images tiny, because neither is read to open a season. The app is
 the real command in a terminal, so the first screen includes starting Python.
+
+Each version builds its season and drives its app with its own copy of this file. So `make_season`,
+`measure` and the figures must keep their names.
 """
 
 import json
@@ -21,9 +24,7 @@ from support.walks.stored import raw_pair, small_store
 
 from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
-from fieldcam._util.atomic import write_durably
 from fieldcam.storage.journal import events
-from fieldcam.storage.store.folder import MARKER_NAME
 from fieldcam.storage.store.store import Store, now
 from fieldcam.types import EntryId
 from fieldcam.workflows.walk.setup import to_visit_date
@@ -34,15 +35,28 @@ FIRST_SCREEN = Figure("first screen of a farm's season", goal=1.0)
 NEXT_CLUSTER = Figure("key press to the next cluster", "ms")
 FORECAST = Figure("forecast of a block", goal=1.0)
 STEPS = 15
-NEXT_KEY, NEXT_KEY_CODE = "f5", "\x1b[15~"
-"""A key that neither version uses, and what a terminal sends for it."""
-APP_WITH_CAMERA = """
+F5 = "\x1b[15~"
+APP = """
 from runpy import run_module
 from fieldcam.camera import discovery
+from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 discovery.check_camera_present = lambda data: None
+WalkScreen.key_f5 = lambda screen: screen.action_step(1)
 run_module("fieldcam", run_name="__main__")
 """
-"""The app opens on the walk only if a camera seems to be attached."""
+"""The app, with a key for Next tag. It opens on the walk only if a camera seems to be attached."""
+MAKE_SEASON = """
+import pathlib, sys
+from benchmarks.farm_season import make_season
+make_season(pathlib.Path(sys.argv[1]))
+"""
+MEASURE = """
+import json, pathlib, sys
+from benchmarks.checkouts import CURRENT
+from benchmarks.farm_season import measure
+run = measure(CURRENT, pathlib.Path(sys.argv[1]))
+print(json.dumps({figure.name: value for figure, value in run.items()}))
+"""
 
 View = tuple[events.Captured, events.Analyzed]
 
@@ -83,12 +97,6 @@ def make_season(data: Path) -> None:
         store.append(events.WalkOpened(block, visit))
 
 
-def restore_old_format(data: Path) -> None:
-    """Let the base open a folder that this version has written. All of its events are old ones."""
-    marker = json.loads((data / MARKER_NAME).read_bytes())
-    (data / MARKER_NAME).write_text(json.dumps(marker | {"schema": 3}))
-
-
 def time_until(terminal: Terminal, text: str, started_s: float) -> float:
     while text not in ESCAPE.sub("", terminal.seen):
         assert perf_counter() - started_s < 30, ESCAPE.sub("", terminal.seen)[-2000:]
@@ -100,21 +108,17 @@ def measure(checkout: Checkout, data: Path) -> Run:
     """Return the times of opening the season, of walking on and of a forecast."""
     with small_store(data) as store:
         store.append(events.Moved(list(store.choose_season(None).days)[-1], TAGS[0]))
-    if checkout is not CURRENT:
-        restore_old_format(data)
     os.environ["FIELDCAM_IMAGES"] = "blocks"  # This terminal would not answer the app's query.
-    config = data.with_name("config")
-    os.environ["XDG_CONFIG_HOME"] = str(config)
-    write_durably(config / "fieldcam/keys.toml", f'next_tag = "{NEXT_KEY}"'.encode())
+    os.environ["XDG_CONFIG_HOME"] = str(data.with_name("config"))
     steps_s = []
     started_s = perf_counter()
-    with checkout.start_in_terminal("-c", APP_WITH_CAMERA, "--data", data) as terminal:
+    with checkout.start_in_terminal("-c", APP, "--data", data) as terminal:
         first_s = time_until(terminal, f"Tag {TAGS[0]}", started_s)
         terminal.read_for(5.0)
         for tag_id in TAGS[1 : 1 + STEPS]:
             terminal.forget()
             started_s = perf_counter()
-            terminal.press(NEXT_KEY_CODE)
+            terminal.press(F5)
             steps_s.append(time_until(terminal, f"Tag {tag_id}", started_s))
             terminal.read_for(0.3)
     # One second of work varies by half on a shared computer, and its best time hardly does.
@@ -127,16 +131,18 @@ def measure(checkout: Checkout, data: Path) -> Run:
 
 
 def compare_with(base: Checkout, run_count: int) -> list[Outcome]:
-    """Give the base and this checkout the same season each, and measure them by turns."""
+    """Let the base and this checkout each build a season, and measure them by turns."""
+
+    def build_season(checkout: Checkout) -> None:
+        checkout.run_python("-c", MAKE_SEASON, seasons[checkout])
+        checkout.run_workload("build_tables", seasons[checkout])
+
+    def measure_season(checkout: Checkout) -> Run:
+        values = json.loads(checkout.run_python("-c", MEASURE, seasons[checkout]))
+        return {figure: values[figure.name] for figure in (FIRST_SCREEN, NEXT_CLUSTER, FORECAST)}
+
     with TemporaryDirectory(prefix="farm-") as folder, ThreadPoolExecutor() as pool:
         seasons = {base: Path(folder) / "base", CURRENT: Path(folder) / "current"}
-        builds = []
-        for checkout, data in seasons.items():
-            make_season(data)
-            restore_old_format(data)
-            builds.append(pool.submit(checkout.run_workload, "build_tables", data))
-        for build in builds:
+        for build in [pool.submit(build_season, checkout) for checkout in seasons]:
             build.result()
-        return measure_by_turns(
-            lambda checkout: measure(checkout, seasons[checkout]), base, run_count
-        )
+        return measure_by_turns(measure_season, base, run_count)

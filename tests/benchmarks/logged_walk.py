@@ -1,7 +1,7 @@
 """The app with whichever camera is attached, and a log of its walk.
 
 The arguments are the folder, the index of the demo's visit, and the value of `FIELDCAM_IMAGES`.
-The base commit runs this same file, so it may use only what both versions have.
+The base commit runs its own copy of this file, so keep the arguments and the log's format.
 """
 
 import json
@@ -80,7 +80,7 @@ def main(folder: Path, visit_index: int, image_style: str) -> None:
         return config.start_walk(store, store.ensure_visit(block, DAYS[visit_index]), notify)
 
     use_sixel(folder)
-    os.environ.update(FIELDCAM_IMAGES=image_style, COLORTERM="truecolor", LC_ALL="C.UTF-8")
+    os.environ["FIELDCAM_IMAGES"] = image_style
     FieldcamApp.write_pixels = record_picture  # type: ignore[method-assign, assignment]
     PreviewProcess.analyze = record_preview  # type: ignore[method-assign, assignment]
     FieldcamApp.on_key = answer_key  # type: ignore[method-assign, assignment]
