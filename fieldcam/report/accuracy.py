@@ -1,15 +1,14 @@
 """The result of `fieldcam check-accuracy` as text, as JSON and as a plot."""
 
+from __future__ import annotations
+
 from collections.abc import Iterator
 from dataclasses import asdict
-
-import numpy as np
+from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
-from fieldcam.report.canvas import Canvas, Color, Rect, trace_circle
-from fieldcam.report.coverage_plot import DROPPED, FAINT, INK, KEPT, PAPER, SMALL_PX, TEXT_PX
+from fieldcam.report.plots import CALIPERS, CAMERA, GOOD, render_png
 from fieldcam.storage.formats.output import Json, round_all, round_optional
-from fieldcam.types import ImageU8
 from fieldcam.types.accuracy import (
     MIN_MEASUREMENTS,
     TOLERANCE_PCT,
@@ -17,6 +16,9 @@ from fieldcam.types.accuracy import (
     AccuracyResult,
     Estimate,
 )
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
 
 CAUSES = (
     "Board square size: the bias is the same at every distance, and equals the error in\n"
@@ -28,8 +30,6 @@ CAUSES = (
     "Lighting: the error changes with the light or the background, and is larger on\n"
     "  small balls. Repeat the check in even shade, with larger matte balls.",
 )
-TOLERATED: Color = "#d6ecde"
-PLOT = Rect(70, 70, 870, 440)
 
 
 def format_accuracy(result: AccuracyResult) -> Iterator[str]:
@@ -78,48 +78,25 @@ def accuracy_document(result: AccuracyResult) -> Json:
     }
 
 
-def draw_accuracy(result: AccuracyResult) -> ImageU8:
-    """Plot each ball's error against its distance as an (H, W, 3) RGB image. It needs a ball."""
-    assert result.bias_pct is not None
+def plot_accuracy(result: AccuracyResult) -> bytes:
+    """Plot each ball's error against its distance as a PNG file. It needs a ball."""
     bias = result.bias_pct
-    errors = [result.compute_error_pct(size) for size in result.balls]
+    assert bias is not None
+    errors_pct = [result.compute_error_pct(size) for size in result.balls]
     ranges_cm = [size.range_mm / 10 for size in result.balls]
-    xs = _choose_ticks(min(ranges_cm) - 1, max(ranges_cm) + 1)
-    ys = _choose_ticks(min(*errors, -TOLERANCE_PCT) - 0.5, max(*errors, TOLERANCE_PCT) + 0.5)
-    canvas = Canvas.blank((900, 500), PAPER)
 
-    def to_x(range_cm: float) -> float:
-        return float(np.interp(range_cm, (xs[0], xs[-1]), (PLOT.x0, PLOT.x1)))
+    def draw(figure: Figure) -> None:
+        axes = figure.subplots()
+        axes.axhspan(-TOLERANCE_PCT, TOLERANCE_PCT, color=GOOD, alpha=0.15, label="tolerance")
+        if bias.interval95 is not None:
+            axes.axhspan(*bias.interval95, color=CALIPERS, alpha=0.2)
+        axes.axhline(bias.value, color=CALIPERS, label="bias")
+        axes.scatter(ranges_cm, errors_pct, color=CAMERA, label="one ball")
+        axes.set_title(f"{result.outcome.upper()}: bias {_format_estimate(bias)}")
+        axes.set(xlabel="distance from the camera (cm)", ylabel="error (%)")
+        figure.legend(loc="outside lower center", ncols=3)
 
-    def to_y(error_pct: float) -> float:
-        return float(np.interp(error_pct, (ys[0], ys[-1]), (PLOT.y1, PLOT.y0)))
-
-    def shade(low_pct: float, high_pct: float, color: Color, alpha: float) -> None:
-        canvas.fill_polygon(
-            Rect(PLOT.x0, to_y(high_pct), PLOT.x1, to_y(low_pct)).corners, color, alpha
-        )
-
-    shade(-TOLERANCE_PCT, TOLERANCE_PCT, TOLERATED, 1.0)
-    for x in xs:
-        canvas.draw_lines([[(to_x(x), PLOT.y0), (to_x(x), PLOT.y1)]], FAINT, 1.0)
-        canvas.draw_text((to_x(x) - 8, PLOT.y1 + 20), f"{x:g}", SMALL_PX, INK)
-    for y in ys:
-        canvas.draw_lines([[(PLOT.x0, to_y(y)), (PLOT.x1, to_y(y))]], FAINT if y else INK, 1.0)
-        canvas.draw_text((PLOT.x0 - 48, to_y(y) + 5), f"{y:+g}%" if y else "0%", SMALL_PX, INK)
-    if bias.interval95 is not None:
-        shade(*bias.interval95, DROPPED, 0.2)
-    canvas.draw_lines([[(PLOT.x0, to_y(bias.value)), (PLOT.x1, to_y(bias.value))]], DROPPED, 2.0)
-    for range_cm, error_pct in zip(ranges_cm, errors, strict=True):
-        canvas.fill_polygon(trace_circle((to_x(range_cm), to_y(error_pct)), 4.5), KEPT, 0.8)
-    canvas.draw_text(
-        (PLOT.x0, 30), f"{result.outcome.upper()}: bias {_format_estimate(bias)}", TEXT_PX, INK
-    )
-    legend = f"Dots: the error of each ball. Orange: the bias. Green: ±{TOLERANCE_PCT:g}%."
-    canvas.draw_text((PLOT.x0, 54), legend, SMALL_PX, INK)
-    canvas.draw_text(
-        (PLOT.center[0] - 100, PLOT.y1 + 46), "distance from the camera (cm)", SMALL_PX, INK
-    )
-    return canvas.to_array()
+    return render_png((9, 5), draw)
 
 
 def _explain_outcome(result: AccuracyResult) -> str:
@@ -141,10 +118,3 @@ def _format_estimate(estimate: Estimate, unit: str = "") -> str:
     if estimate.interval95 is None:
         return value
     return "{} (95% CI {:+.1f} to {:+.1f}%)".format(value, *estimate.interval95)
-
-
-def _choose_ticks(low: float, high: float) -> list[float]:
-    """Return about six round values that span a range."""
-    steps = (factor * 10**power for power in range(9) for factor in (1, 2, 5))
-    step = next(step for step in steps if 8 * step >= high - low)
-    return [step * n for n in range(int(low // step), int(high // step) + 2)]

@@ -1,6 +1,6 @@
-"""SVG plots for embedding in HTML reports, including the growth plots.
+"""Plots as PNG files or as SVG for HTML reports, and the plots of the forecast.
 
-Plots inherit the page's text color and scale to its width. They are drawn without pyplot or
+SVG plots inherit the page's text color and scale to its width. They are drawn without pyplot or
 timestamps, so equal data gives identical bytes.
 """
 
@@ -65,11 +65,7 @@ _STYLE: dict[RcKeyType, Any] = {
 
 
 def render_svg(size_in: tuple[float, float], draw: Callable[[Figure], None], alt_text: str) -> Html:
-    """Return the SVG of the figure that `draw` fills, with `alt_text` for screen readers.
-
-    Raises:
-        MissingExtraError: If matplotlib is not installed.
-    """
+    """Return the SVG of the figure that `draw` fills, with `alt_text` for screen readers."""
     with _plot_style():
         from matplotlib.figure import Figure
 
@@ -81,6 +77,18 @@ def render_svg(size_in: tuple[float, float], draw: Callable[[Figure], None], alt
         written = io.StringIO()
         figure.savefig(written, format="svg", metadata=_NO_METADATA)
     return _to_inline_svg(written.getvalue(), size_in, alt_text)
+
+
+def render_png(size_in: tuple[float, float], draw: Callable[[Figure], None]) -> bytes:
+    """Return the figure that `draw` fills as a PNG file with 100 pixels per inch."""
+    with _plot_style():
+        from matplotlib.figure import Figure
+
+        figure = Figure(figsize=size_in, layout="constrained")
+        draw(figure)
+        written = io.BytesIO()
+        figure.savefig(written, format="png", dpi=100)
+    return written.getvalue()
 
 
 def draw_placeholder(axes: Axes, text: str) -> None:

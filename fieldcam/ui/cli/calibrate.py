@@ -295,16 +295,15 @@ def _write_calibration(
 ) -> None:
     """Write the calibration files, JSON report and coverage plot to the folder `out`."""
     from fieldcam._util.atomic import write_folder_durably
-    from fieldcam.report.coverage_plot import draw_coverage
+    from fieldcam.report.coverage_plot import plot_coverage
     from fieldcam.report.documents.calibration import calibration_report
-    from fieldcam.storage.formats.images import encode_png
     from fieldcam.vision.calibration.procedure import format_calibration_files
 
     report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
     files = {
         **format_calibration_files(result.rig, serials),
         REPORT_NAME: report.encode("ascii") + b"\n",
-        COVERAGE_NAME: encode_png(draw_coverage(result)),
+        COVERAGE_NAME: plot_coverage(result),
     }
     write_folder_durably(out, files)
 

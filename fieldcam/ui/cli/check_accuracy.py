@@ -53,9 +53,10 @@ def check_accuracy(
         side_by_side: Each image in the folder holds both sides.
         plot: The PNG file for the plot.
     """
-    from fieldcam.report.accuracy import accuracy_document, draw_accuracy, format_accuracy
+    from fieldcam._util.atomic import write_target
+    from fieldcam.report.accuracy import accuracy_document, format_accuracy, plot_accuracy
     from fieldcam.storage.formats.capture_folders import read_pair_folder
-    from fieldcam.storage.formats.images import check_png_target, write_png
+    from fieldcam.storage.formats.images import check_png_target
     from fieldcam.vision.accuracy import compute_accuracy
     from fieldcam.vision.calibration.history import find_current_calibration
 
@@ -89,7 +90,7 @@ def check_accuracy(
     else:
         narrate("The result is not stored, because the app does not use this calibration.")
     if plot is not None:
-        write_png(plot, draw_accuracy(result))
+        write_target(plot, plot_accuracy(result))
         narrate(f"Wrote the plot to {plot}.")
     elif result.balls:
         narrate("Add --plot FILE.png for a plot of the errors.")
