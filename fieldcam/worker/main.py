@@ -25,18 +25,13 @@ _MEMORY_BYTES = 4 << 30
 def serve(open_backend: Callable[[WorkerConfig], Backend], parent_pid: int) -> None:
     """Handle requests until the app closes the pipe or dies."""
     subprocesses.prepare_child(parent_pid)
-    limit_worker()
-    from fieldcam.worker.protocol import Service
-
-    subprocesses.serve(Service(open_backend).answer)
-
-
-def limit_worker() -> None:
-    """Limit this process's memory, and log a traceback if it crashes."""
     if not read_requested_providers():  # A GPU's driver maps far more memory than it uses.
         system.limit_resources(_MEMORY_BYTES)
     system.reuse_large_buffers()
     faulthandler.enable()
+    from fieldcam.worker.protocol import Service
+
+    subprocesses.serve(Service(open_backend).answer)
 
 
 def _open_vision_backend(setup: WorkerConfig) -> Backend:

@@ -12,7 +12,6 @@ import numpy as np
 from fieldcam.errors import ImageReadError, ModelError
 from fieldcam.types import AnalysisResult, Detection, Expectation, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
-from fieldcam.types.serialization import dump_json
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.main import serve
 from support.factories.results import made_fruitlet, make_analysis_result
@@ -122,11 +121,6 @@ class Scripted:
     ) -> Detection | None:
         ACTIONS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, get_center_px(at_px))
-
-
-def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> bytes:
-    """Run the scripted analysis in a pool worker."""
-    return dump_json(Scripted(setup).analyze(saved, expectation))
 
 
 class Untouched(Scripted):

@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
-from time import sleep
 
 import numpy as np
 import psutil
@@ -17,9 +16,9 @@ from distributed import LocalCluster
 from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
 from support.recorded_pairs import write_calibration
-from support.scripted_worker import read_scripted
 from support.walks.stored import START
 
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -51,7 +50,6 @@ from fieldcam.worker.batch import (
     PackedCapture,
     Pool,
     WorkerBundle,
-    analyze_locally,
     analyze_remotely,
     dask_pool,
     local_pool,
@@ -59,6 +57,7 @@ from fieldcam.worker.batch import (
 
 CARD_MM = 30.0
 EXPECTED = Expectation(17, 4)
+SCRIPTED = (*PYTHON, "-m", "support.scripted_worker", "Scripted")
 
 
 @pytest.fixture(autouse=True)
@@ -84,6 +83,17 @@ def scripted(key: str) -> SavedCapture:
     return SavedCapture(key, Path("left"), Path("right"), Exposure(PixelFormat.RGB8, START))
 
 
+def find_worker(pool: Pool, folder: Path) -> psutil.Process:
+    """Return the process that analyzes the next capture, which writes its ID to a FIFO."""
+    fifo = folder / "pid"
+    os.mkfifo(fifo)
+    future = pool.submit(replace(scripted("nothing"), left=fifo), EXPECTED)
+    worker = psutil.Process(int(fifo.read_text()))
+    pool.outcome(future)
+    fifo.unlink()
+    return worker
+
+
 def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCapture:
     """Store a capture in a block that has a custom tag size."""
     taken_at = datetime(2026, 5, 21, tzinfo=UTC)
@@ -102,26 +112,33 @@ def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCaptur
 @pytest.mark.integration
 def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
     actions = ("nothing 1", "segfault", "refuse", "stumble", "nothing 2")
-    with local_pool(WorkerConfig(None), 2, tmp_path / "logs/pool.log") as pool:
-        scripts = replace(pool, task=read_scripted)
-        promised = {action: scripts.submit(scripted(action), EXPECTED) for action in actions}
+    with local_pool(WorkerConfig(None), 2, tmp_path / "logs/pool.log", SCRIPTED) as pool:
+        promised = {action: pool.submit(scripted(action), EXPECTED) for action in actions}
         for action in ("nothing 1", "nothing 2"):
-            assert scripts.outcome(promised[action]).decoded.expectation.fruitlets == 4
+            assert pool.outcome(promised[action]).decoded.expectation.fruitlets == 4
         with pytest.raises(AnalysisError, match="segmentation fault"):
-            scripts.outcome(promised["segfault"])
+            pool.outcome(promised["segfault"])
         with pytest.raises(ImageReadError, match="The left image is empty"):
-            scripts.outcome(promised["refuse"])
+            pool.outcome(promised["refuse"])
         with pytest.raises(AnalysisError, match="ZeroDivisionError"):
-            scripts.outcome(promised["stumble"])
+            pool.outcome(promised["stumble"])
+
+
+@pytest.mark.integration
+def test_captures_are_spread_over_the_workers(tmp_path: Path) -> None:
+    with local_pool(WorkerConfig(None), 2, tmp_path / "pool.log", SCRIPTED) as pool:
+        hung = pool.submit(scripted("hang"), EXPECTED)
+        assert pool.outcome(pool.submit(scripted("nothing"), EXPECTED)).decoded.fruitlets
+        assert not hung.done()
 
 
 @pytest.mark.integration
 def test_worker_that_dies_between_captures_costs_none(tmp_path: Path) -> None:
-    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
-        worker = psutil.Process(pool.executor.submit(os.getpid).result())
-        assert pool.executor.submit(os.getpid).result() == worker.pid
+    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log", SCRIPTED) as pool:
+        worker = find_worker(pool, tmp_path)
+        assert find_worker(pool, tmp_path).pid == worker.pid
         worker.kill()
-        assert pool.executor.submit(os.getpid).result() != worker.pid
+        assert find_worker(pool, tmp_path).pid != worker.pid
 
 
 @pytest.mark.integration
@@ -129,30 +146,30 @@ def test_capture_that_crashes_a_provider_is_analyzed_on_the_cpu(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("FIELDCAM_PROVIDERS", "CUDA")
-    with local_pool(WorkerConfig(None), 2, tmp_path / "pool.log") as pool:
-        scripts = replace(pool, task=read_scripted)
-        futures = [scripts.submit(scripted("segfault_on_provider"), EXPECTED) for _ in range(4)]
-        assert all(scripts.outcome(future).decoded.fruitlets for future in futures)
+    with local_pool(WorkerConfig(None), 2, tmp_path / "pool.log", SCRIPTED) as pool:
+        futures = [pool.submit(scripted("segfault_on_provider"), EXPECTED) for _ in range(4)]
+        assert all(pool.outcome(future).decoded.fruitlets for future in futures)
         with pytest.raises(AnalysisError):
-            scripts.outcome(scripts.submit(scripted("segfault"), EXPECTED))
+            pool.outcome(pool.submit(scripted("segfault"), EXPECTED))
 
 
 @pytest.mark.integration
 def test_closing_the_pool_stops_running_and_queued_captures(tmp_path: Path) -> None:
-    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
-        worker = psutil.Process(pool.executor.submit(os.getpid).result())
-        futures = [pool.executor.submit(sleep, 600) for _ in range(3)]
+    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log", SCRIPTED) as pool:
+        worker = find_worker(pool, tmp_path)
+        futures = [pool.submit(scripted("hang"), EXPECTED) for _ in range(3)]
     assert all(future.done() for future in futures)
     assert not worker.is_running()
 
 
 @pytest.mark.integration
 def test_hung_analysis_is_terminated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pools, "PAIR_TIMEOUT_S", 0.5)
-    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
-        scripts = replace(pool, task=read_scripted)
-        with pytest.raises(AnalysisTimeoutError):
-            scripts.outcome(scripts.submit(scripted("hang"), EXPECTED))
+    monkeypatch.setattr(pools, "PAIR_TIMEOUT_S", 3.0)  # It also limits the worker's start.
+    with (
+        local_pool(WorkerConfig(None), 1, tmp_path / "pool.log", SCRIPTED) as pool,
+        pytest.raises(AnalysisTimeoutError),
+    ):
+        pool.outcome(pool.submit(scripted("hang"), EXPECTED))
 
 
 @pytest.mark.integration
@@ -211,7 +228,7 @@ def test_all_pools_give_the_same_result(tmp_path: Path) -> None:
     def read(pool: Pool) -> bytes:
         return untimed(pool.outcome(pool.submit(saved, expected)))
 
-    here = untimed(parse_result(analyze_locally(setup, saved, expected)))
+    here = untimed(parse_result(dump_json(VisionBackend(setup).analyze(saved, expected))))
     with local_pool(setup, 1, tmp_path / "pool.log") as pool:
         assert read(pool) == here
     with loopback() as address, dask_pool(setup, address) as pool:

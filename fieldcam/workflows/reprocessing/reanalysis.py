@@ -98,7 +98,7 @@ def reprocess_captures(
     """
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
     by_capture = {candidate.capture: candidate for candidate in candidates}
-    waiting: dict[Future[bytes], list[Candidate]] = {}
+    waiting: dict[Future[object], list[Candidate]] = {}
     for captures in group_by_analysis(by_capture):
         group = [by_capture[capture] for capture in captures]
         try:
@@ -113,7 +113,7 @@ def reprocess_captures(
 
 
 def _collect_finished(
-    store: Store, pool: Pool, waiting: dict[Future[bytes], list[Candidate]]
+    store: Store, pool: Pool, waiting: dict[Future[object], list[Candidate]]
 ) -> Iterator[ReprocessOutcome]:
     """Wait for at least one analysis in `waiting`, and yield the finished outcomes.
 
