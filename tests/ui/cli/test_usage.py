@@ -21,7 +21,7 @@ def iter_commands(app: App) -> Iterator[App]:
 @pytest.mark.parametrize(
     ("line", "named", "command"),
     [
-        ("forcast", "forecast", "fieldcam"),
+        ("forcast", "forecast", "fieldcam"),  # codespell:ignore
         ("--data", "--data", "fieldcam"),
         ("camera", "command", "fieldcam camera"),
         ("camera lst", "list", "fieldcam camera"),
