@@ -1,16 +1,17 @@
 """A stored block that is reprocessed instantly, without running any network."""
 
 from collections.abc import Callable
-from concurrent.futures import Executor, Future
+from concurrent.futures import Executor
 from dataclasses import replace
 from pathlib import Path
 
 from fieldcam._version import __version__
+from fieldcam.errors import AnalysisError
 from fieldcam.storage.journal.events import Analyzed
 from fieldcam.storage.store.captures import read_result
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Expectation, SavedCapture, Settings
-from fieldcam.types.serialization import dump_json, parse_result
+from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.vision.calibration.history import get_next_calibration_path
 from fieldcam.vision.model_registry import find_models
@@ -50,7 +51,10 @@ def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> bytes:
 def threads(executor: Executor, read: Read = smaller) -> Pool:
     """Return a pool of threads in this process."""
 
-    def submit(saved: SavedCapture, expectation: Expectation) -> Future[bytes]:
-        return executor.submit(read, None, saved, expectation)
+    def analyze(saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+        try:
+            return parse_result(read(None, saved, expectation))
+        except OSError as error:  # A real worker also reports it as an analysis error.
+            raise AnalysisError(f"It ended: {error}.") from error
 
-    return Pool(2, submit, lambda done: parse_result(done.result()))
+    return Pool(2, lambda saved, expectation: executor.submit(analyze, saved, expectation))
