@@ -41,7 +41,7 @@ ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
 MENU_KEYS = {
-    **{"f6": "visits", "i": "device", "f9": "sound", "e": "setup"},
+    **{"f6": "visits", "i": "device", "f9": "sound", "ctrl+y": "redo", "e": "setup"},
     **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
     **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
 }

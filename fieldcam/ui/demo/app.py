@@ -119,7 +119,7 @@ class DemoApp(FieldcamApp):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
-        Binding("ctrl+r", "restart", "Restart demo", show=False, tooltip="Demo: start again"),
+        Binding("ctrl+r", "restart", "Restart demo", show=False),  # A pause names this key.
         Binding("g", "forecast", "Forecast", show=False, tooltip="Forecast: thin again?"),
     ]
 

@@ -180,6 +180,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     """An app with fieldcam's look, which can be asked to exit at any time, even before it runs."""
 
     TITLE = "fieldcam"
+    ENABLE_COMMAND_PALETTE = False
     CSS_PATH = Path(__file__).with_name("fieldcam.tcss")
     _signal_loop: asyncio.AbstractEventLoop | None = None
     _should_exit = False

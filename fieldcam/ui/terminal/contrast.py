@@ -17,7 +17,7 @@ from textual.filter import LineFilter
 
 MIN_CONTRAST = 4.6
 """WCAG 2 asks for 4.5."""
-SHAPES = " ▁▂▃▄▅▆▇█▏▎▊▔━╸╺─│╭╮╰╯"
+SHAPES = " ▀▁▂▃▄▅▆▇█▏▎▊▔━╸╺─│╭╮╰╯"
 """Characters that are not text, and may be faint."""
 _HUES_DEG = {"red": 20, "yellow": 70, "green": 170, "cyan": 270}
 """The upper limit of each hue. The basic blue is too dark on black."""

@@ -37,9 +37,7 @@ _KEY_NAMES = {
 }
 SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, as the menu's remote setup names them."""
-MENU_BINDING = Binding(
-    "slash", "app.command_palette", "Menu", tooltip="Menu: commands without a key"
-)
+MENU_BINDING = Binding("slash", "app.menu", "Menu", tooltip="Menu: commands without a key")
 _NO_KEY = "menu_"
 """The prefix of a placeholder key, for a command that is only in the menu."""
 DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"

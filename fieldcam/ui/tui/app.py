@@ -5,24 +5,26 @@ from pathlib import Path
 from typing import ClassVar
 
 from textual.binding import Binding, BindingType
-from textual.command import CommandPalette
 from textual.scrollbar import ScrollBar
 
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
 from fieldcam.ui.terminal.appearance import Appearance, Switch
 from fieldcam.ui.terminal.base_app import DEFAULT_APPEARANCE
 from fieldcam.ui.terminal.keys import (
+    MENU_BINDING,
     SHUTTER_KEYS_VARIABLE,
+    KeyCommand,
     bind_to_menu,
     join_shutter_keys,
+    list_key_commands,
 )
 from fieldcam.ui.terminal.sound import Sound
 from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
+from fieldcam.ui.tui.dialogs.menu import MenuDialog
 from fieldcam.ui.tui.dialogs.walk import (
     BlockQuestion,
     WalkQuestion,
 )
-from fieldcam.ui.tui.palette import MenuProvider
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
@@ -97,6 +99,7 @@ class FieldcamApp(SeasonApp):
             key_display="?",
             tooltip="Help: keys on this screen",
         ),
+        Binding("ctrl+p", "menu", "Menu", show=False, tooltip=MENU_BINDING.tooltip),
         Binding("q", "end", "Quit", show=False, tooltip="Quit and resume later"),
         Binding("ctrl+q", "quit", "Quit", show=False, priority=True),
     ]
@@ -161,7 +164,7 @@ class FieldcamApp(SeasonApp):
         if isinstance(top, FullScreen) and top.too_small:
             return action in SMALL_WINDOW_ACTIONS
         pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
-        page = pages[-1] if pages else None  # The menu may be above it.
+        page = pages[-1] if pages else None  # A dialog may be above it.
         if isinstance(page, PAGES_BY_ACTION.get(action, ())):
             return False
         if action in WALK_ACTIONS and self.walk is None:
@@ -250,10 +253,15 @@ class FieldcamApp(SeasonApp):
         """Explain how to quit when Ctrl+C is pressed."""
         self._announce(Notice(QUIT_HINT))
 
-    def action_command_palette(self) -> None:
-        """Open the command palette with a prompt that any font can display."""
+    def action_menu(self) -> None:
+        """Open the menu of the current screen, and run the command that is chosen."""
+
+        def run(command: KeyCommand | None) -> None:
+            if command is not None:
+                self.call_later(self.run_action, command.action, command.node)
+
         if isinstance(self.screen, FullScreen):
-            self.push_screen(CommandPalette([MenuProvider], placeholder="Search for commands"))
+            self.push_screen(MenuDialog(list_key_commands(self.screen)), run)
 
     def action_mute(self) -> None:
         """Turn the sound off or on, and remember that."""

@@ -33,6 +33,7 @@ from fieldcam.ui.terminal.appearance import (
 )
 from fieldcam.ui.terminal.capabilities import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to_ascii
 from fieldcam.ui.terminal.contrast import Readable, compute_contrast
+from fieldcam.ui.terminal.mosaic import HALF_BLOCK
 from fieldcam.ui.tui.widgets.histogram import EIGHTHS
 from fieldcam.ui.views.band import FILLS
 from fieldcam.workflows.walk.messages import Previewed
@@ -287,3 +288,9 @@ def test_all_text_is_readable_with_any_number_of_colors(theme: Theme, color_syst
     fills = str(theme.background), str(theme.panel), *FILLS.values()
     assert min(measure(ink, fill) for ink in inks for fill in fills) >= 4.5
     assert min(measure("#000000", fill) for fill in FILLS.values()) >= 7
+
+
+def test_photo_behind_a_dialog_keeps_its_colors() -> None:
+    cell = Segment(HALF_BLOCK, Style(color="#303030", bgcolor="#202020"))
+    ((_, style, _),) = Readable("truecolor", True).apply([cell], Color(0, 0, 0))
+    assert style and style.color and style.color.get_truecolor().hex == "#303030"

@@ -1,19 +1,32 @@
 """Keys that arrive in one burst have the same effect as when pressed one by one."""
 
 import asyncio
+from typing import ClassVar
 
 import pytest
 from support.factories.states import AIM
 from support.requests import do
 from support.screens import SMALL, AppDriver, drive
+from textual.binding import BindingType
 from textual.events import Key
 
 from fieldcam.season.commands.captures import write_note
 from fieldcam.season.commands.navigation import skip_cluster
+from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog
 
 pytestmark = pytest.mark.integration
-NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
+NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space", "/": "slash"}
+
+
+class ShortcutApp(FieldcamApp):
+    """The app with letters for three of the menu's commands."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [
+        ("d", "switch_theme"),
+        ("n", "screen.note"),
+        ("k", "screen.skip"),
+    ]
 
 
 async def burst(driven: AppDriver, text: str) -> None:
@@ -36,7 +49,7 @@ def test_typed_text_reaches_the_correct_field(text: str) -> None:
         await driven.settle()
         await burst(driven, text)
 
-    drive(SMALL, script)
+    drive(SMALL, script, create=ShortcutApp)
     assert taken == [("North", "Home", "Gala")]
 
 
@@ -46,10 +59,18 @@ def test_letters_of_note_are_not_commands(key: str) -> None:
         await driven.send(AIM)
         await burst(driven, f"{key}Some rust\rk1")
 
-    assert drive(SMALL, script).walk.asked == [
+    assert drive(SMALL, script, create=ShortcutApp).walk.asked == [
         do(write_note, "Some rust"),
         do(skip_cluster, 12, "Tag is missing"),
     ]
+
+
+def test_name_that_is_typed_ahead_of_the_menu_runs_its_command() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await burst(driven, "/note\rRust\r")
+
+    assert drive(SMALL, script, create=ShortcutApp).walk.asked == [do(write_note, "Rust")]
 
 
 def test_reopened_prompt_is_empty() -> None:
@@ -58,7 +79,11 @@ def test_reopened_prompt_is_empty() -> None:
         await burst(driven, "nab\rnc\rk1k1k\r")
 
     skips = (do(skip_cluster, 12, why) for why in ("Tag is missing", "Tag is missing", ""))
-    assert drive(SMALL, script).walk.asked == [do(write_note, "ab"), do(write_note, "c"), *skips]
+    assert drive(SMALL, script, create=ShortcutApp).walk.asked == [
+        do(write_note, "ab"),
+        do(write_note, "c"),
+        *skips,
+    ]
 
 
 def test_stuck_handler_does_not_block_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -76,4 +101,4 @@ def test_stuck_handler_does_not_block_keyboard(monkeypatch: pytest.MonkeyPatch) 
                     break
         assert driven.app.theme != theme
 
-    drive(SMALL, script)
+    drive(SMALL, script, create=ShortcutApp)

@@ -12,10 +12,11 @@ from typing import Any
 
 import pytest
 from support.cli import Capture, run
+from support.factories.results import encoded, make_analysis_result
 from support.factories.states import AIM, in_folder
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.grown import photograph
-from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, small_store
 
 from fieldcam._util.paths import get_documents_folder
 from fieldcam.growth.crop import CropPlan
@@ -23,7 +24,7 @@ from fieldcam.report.summary import ForecastSummary, WarningSummary
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
-from fieldcam.storage.journal.events import Added, Analyzed, SettingChanged, Sprayed
+from fieldcam.storage.journal.events import Analyzed, SettingChanged, Sprayed
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import DataKind, Setting
@@ -101,7 +102,7 @@ def test_recommendation_follows_the_current_plan(grown: Grown) -> None:
         await driven.send(grown.state)
         assert "Too few clusters" in driven.read("#sentence")
         check_golden("forecast-80x24", driven.text)
-        await driven.press("g")
+        await driven.press("escape")
         assert driven.title == "Walk"
 
     drive(SMALL, script)
@@ -194,7 +195,7 @@ def test_only_changed_clusters_are_tracked_again(grown: Grown) -> None:
         assert grown.tracked == []
         grow(grown.made, 12, 8)
         await driven.send(grown.state)
-        await driven.press("g", "escape")
+        await driven.press("escape", "g")
         assert "Fruit set" in driven.text and grown.tracked == [12]
 
     drive(SMALL, script)
@@ -222,12 +223,10 @@ def test_tracking_progress_is_shown(grown: Grown) -> None:
             reached.set()
             assert go_on.wait(60)
 
-    state = grown.state
-    forget_caches()  # Building the route has tracked today's scans.
-    grown.on_tracking = wait
-
     async def script(driven: AppDriver) -> None:
-        await driven.send(state)
+        await driven.send(grown.state)
+        forget_caches()  # The route and the Walk screen's cutoff have tracked today's scans.
+        grown.on_tracking = wait
         try:
             await driven.pilot.press("g")
             await asyncio.to_thread(reached.wait, 10)
@@ -312,7 +311,7 @@ def test_block_growth_is_computed_from_store(grown: Grown) -> None:
     assert set(growth.forecast.block.tree_of.values()) == {"tree 1", "tree 2"}
 
 
-def test_report_is_written_from_the_palette(grown: Grown) -> None:
+def test_report_is_written_from_the_menu(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
         await driven.press("ctrl+p", *"report", "enter")
@@ -332,10 +331,11 @@ def load_plan(grown: Grown) -> CropPlan | None:
 
 def test_screen_shows_the_warnings_that_the_command_prints(grown: Grown, capsys: Capture) -> None:
     made = grown.made
-    made.store.append(Added(made.visit(8), 12, number=7))
     made.store.objects.path(
         next(iter(reversed(list(made.season.captures.values())))).facts.all(Analyzed)[0].file.name
     ).unlink()
+    untagged = made.store.save(raw_pair(99), visit=made.visit(8), tag_expected=None)
+    made.store.save_result(untagged.key, encoded(make_analysis_result([], tag=None)), 1.0)
     forget_caches()
     shown: list[WarningSummary] = []
 

@@ -30,7 +30,7 @@ def test_clips_lead_to_the_route_and_the_advice(phone_season: PhoneSeason, tmp_p
         await grower.see("4 sizes in 1 list")
         await grower.press("No cluster needs", "o")
         await grower.see("4/4")
-        await grower.press("4/4", "v")
+        await grower.press("4/4", "c")
         await grower.see("+0.1")
         await grower.press("+0.1", "g")
         await grower.see("RECOMMENDATION")
@@ -114,7 +114,7 @@ def test_each_held_pass_of_a_messy_folder_is_settled_in_the_app(phone: Phone) ->
     phone.film("6.mov", SECOND, Loop(9, growth_mm=2, hand=1))
     phone.film("7.mov", date(2026, 5, 27), Loop(9, growth_mm=2, hand=1))
     open_store(phone.data, DataKind.FIELD).close()
-    use(phone.data, date(2026, 5, 28), script)
+    use(phone.data, date(2026, 5, 28), script, shows_photos=True)
     assert set(phone.list_sizes("South")) == {(FIRST, 8), (FIRST, 9)}
     sizes_mm = phone.list_sizes()
     days = FIRST, SECOND, date(2026, 5, 28)

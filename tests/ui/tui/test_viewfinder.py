@@ -189,7 +189,7 @@ def test_pause_stops_the_preview_until_either_side_resumes() -> None:
         assert not (driven.walk.preview or phone.content.is_live)
         assert phone.content.headline == driven.read("#headline") == "○ PAUSED"
         await driven.press("slash", *"pause")
-        await until(driven, "Pause or resume")
+        await until(driven, "Take no photos")
         await driven.press("enter")
         await wait_until(lambda: driven.walk.preview == "automatic")
 

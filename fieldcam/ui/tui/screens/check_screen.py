@@ -20,7 +20,7 @@ from fieldcam.season.queries.history import ClusterHistory, load_history
 from fieldcam.types import SizeSource
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.terminal.base_app import REPEAT_S
-from fieldcam.ui.terminal.keys import MENU_BINDING, find_action_key
+from fieldcam.ui.terminal.keys import MENU_BINDING, bind_to_menu, find_action_key
 from fieldcam.ui.tui.dialogs.history import HistoryDialog
 from fieldcam.ui.tui.dialogs.walk import ask_for_count
 from fieldcam.ui.tui.screens.base import Page, format_place
@@ -63,7 +63,7 @@ CHECK_BINDINGS = [
         for control, (keys, name, tooltip) in CHECK_KEYS.items()
     ),
     *ARROW_BINDINGS,
-    Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
+    bind_to_menu("Redo", "redo", "Redo what was undone"),
     Binding("b", "app.browser", "Browser", tooltip="Sharp photo in the browser"),
 ]
 UNIT_LETTERS = frozenset("min")
@@ -259,8 +259,8 @@ class CheckScreen(CheckingPage):
 
     TITLE = "Check"
     about = (
-        "Click a gray ring to add it, a numbered one to remove, measure or match it, or a\n"
-        "fruit without a ring. Away from the tree, a confirmation does not say what fell."
+        "Click a gray ring to add it, a numbered one to remove, measure or match it.\n"
+        "Away from the tree, a confirmation does not say what fell."
     )
     DATA_ACTIONS = frozenset({"confirm", "control", "undo", "redo"})
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -274,7 +274,7 @@ class CheckScreen(CheckingPage):
             tooltip="Earlier or later visit",
         ),
         Binding("right_square_bracket", "visit(1)", "Later visit", show=False),
-        Binding("t", "history", "Details", show=False, tooltip="Details: visits and changes"),
+        Binding("t", "history", "Details", show=False, tooltip="Details: the cluster's history"),
         Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last change here"),
         *CHECK_BINDINGS,

@@ -65,7 +65,7 @@ class BaseForecastScreen(FullScreen):
                 with Vertical(id="aside"):
                     yield titled(Table("by-tree"), "Fruit set by tree")
                     yield titled(Table("visits"), "Visits")
-                    yield titled(ScrollPanel(PlainText(id="warnings"), id="check"), "Check")
+                    yield titled(ScrollPanel(PlainText(id="warnings"), id="check"), "Warnings")
         with Horizontal(id="details"):
             yield titled(ScrollPanel(PlainText(id="report-lines"), id="report"), "Basis")
             yield titled(Table("clusters"), "Clusters")
@@ -160,7 +160,7 @@ class BaseForecastScreen(FullScreen):
             checks.append(Content.assemble(("# ", "bold $secondary"), f"{summary.count_line}."))
         self.query_one("#warnings", PlainText).update(Content("\n").join(checks))
         self.query_one("#check").border_title = (
-            f"Check ({len(warnings)})" if warnings[1:] else "Check"
+            f"Warnings ({len(warnings)})" if warnings[1:] else "Warnings"
         )
         lines = [*text.format_details(summary), *(f"\n{note}" for note in self.notes)]
         self.query_one("#report-lines", PlainText).update("\n".join(lines))

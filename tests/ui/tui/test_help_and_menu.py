@@ -12,6 +12,7 @@ from support.requests import do
 from support.screens import SMALL, AppDriver, drive
 from textual.binding import Binding
 from textual.dom import DOMNode
+from textual.widgets import OptionList
 
 from fieldcam import ui
 from fieldcam.season.commands.navigation import skip_cluster
@@ -19,7 +20,7 @@ from fieldcam.season.commands.undo import undo_last
 from fieldcam.types import Status
 from fieldcam.ui.terminal.keys import list_key_commands
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.palette import MenuProvider
+from fieldcam.ui.tui.dialogs.menu import find_commands
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 
@@ -89,13 +90,14 @@ def test_menu_lists_only_commands_without_a_key_and_finds_each_by_name(
         await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press(*keys.split())
         commands = list_key_commands(driven.app.screen)
-        menu = MenuProvider(driven.app.screen)
-        listed = {hit.text async for hit in menu.discover()}
-        assert {"Theme", "Device"} <= listed
-        assert not listed & {command.name for command in commands if command.key}
+        await driven.press("ctrl+p")
+        assert driven.title == "Menu"
+        options = driven.app.screen.query_one(OptionList).options
+        listed = [str(option.prompt).partition("  ")[0] for option in options]
+        assert {"Theme", "Device"} <= set(listed)
         for command in commands:
-            hits = [hit async for hit in menu.search(command.name.lower())]
-            assert max(hits).help == command.description
+            assert (command.name in listed) is (not command.key)
+            assert find_commands(commands, command.name)[0] == command
 
     drive(SMALL, script)
 
@@ -111,6 +113,8 @@ def test_typing_a_name_runs_that_command(tmp_path: Path) -> None:
         assert "The sound is off." in driven.text
         await driven.choose("route")  # The description of Setup has this word too.
         assert driven.title == "Route"
+        await driven.choose("nothing")
+        assert driven.title == "Menu"
 
     asked = drive(SMALL, script).walk.asked
     assert asked == [do(undo_last), do(skip_cluster, 12, "")]
