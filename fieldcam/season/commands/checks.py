@@ -12,14 +12,13 @@ from typing import TYPE_CHECKING, Self
 from fieldcam._util.text import format_count, format_sd
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passes
+from fieldcam.season.commands.scan_progress import check_unlocked
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import DetectionRef, cluster_name
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import (
     Ambiguity,
-    Disagreement,
     FruitletList,
     ListedFruitlet,
     ScanOutcome,
@@ -287,22 +286,6 @@ def reopen(visit: OpenVisit, shown: ShownList) -> str:
         raise CommandRefusedError("This list is not confirmed.")
     effects = store_list(visit, shown.tag_id, editable.reopen(), "list reopened")
     return f"The list is open again.{effects}"
-
-
-def restore(visit: OpenVisit, shown: ShownList) -> str:
-    """Bring back the corrected list that new views replaced, and discard those views."""
-    if Disagreement.REPLACED not in _open_unchanged(visit, shown).listed.disagreements:
-        raise CommandRefusedError(LIST_CHANGED)
-    season = visit.now.season
-    scan = season.get_scan(shown.tag_id, shown.day)
-    view_ids = scan.replaced_views or scan.checked.views
-    withdrawn = (season.withdrawn[key] for key in view_ids if key in season.withdrawn)
-    exclusions = (stated for view in withdrawn for stated in view.facts.select(events.PassExcluded))
-    for entry_id in dict.fromkeys(stated.entry.id for stated in exclusions):
-        visit.store.append(events.Undone(entry_id))
-    if new_views := [view for view in scan.active if view.id not in view_ids]:
-        visit.store.append(*exclude_passes(visit, new_views))
-    return f"Restored the corrected list, and discarded {format_count(len(new_views), 'view')}."
 
 
 def format_numbers(rows: Sequence[ListedFruitlet]) -> str:

@@ -307,29 +307,17 @@ def test_new_fruit_fills_a_hidden_row_or_else_needs_a_check(ann: Crew, is_hidden
 
 @pytest.mark.integration
 @pytest.mark.parametrize("is_import", [False, True])
-def test_replaced_list_says_so_and_can_be_restored(ann: Crew, is_import: bool) -> None:
+def test_replaced_list_says_so_until_the_new_one_is_checked(ann: Crew, is_import: bool) -> None:
     ann.circle(0, OWN)
     keys = ann.circle(4, OWN if is_import else OTHER)
     ann.check(4).remove(next(row.number for row in ann.load(4).fruitlets if row.refs))
-    members = ann.list_members(4)
     if is_import:
         ann.withdraw(keys)
     ann.circle(4, OWN, 8)
     assert (ann.load(4).present, ann.load(4).disagreements) == (5, ("replaced",))
-    ann.check(4).press(Control.REOPEN)
-    assert (ann.list_members(4), ann.load(4).used) == (members, tuple(keys))
-
-
-@pytest.mark.integration
-def test_replaced_caliper_size_says_so_and_can_be_restored(ann: Crew) -> None:
-    keys = ann.circle(0, OWN)
-    apply(ann.open(0), on(1, enter_size, 1, 9.5))
-    before = ann.load(0).fruitlets
-    ann.withdraw(keys)
-    ann.circle(0, OWN, 8)
-    assert ann.load(0).disagreements == ("replaced",)
-    ann.check(0).press(Control.REOPEN)
-    assert (ann.load(0).fruitlets, ann.load(0).disagreements) == (before, ())
+    assert not ann.check(4).view.find_action(Control.REOPEN)
+    ann.check(4).press(Control.CONFIRM)
+    assert (ann.load(4).present, ann.load(4).needs_check) == (5, False)
 
 
 @pytest.mark.integration

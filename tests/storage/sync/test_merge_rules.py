@@ -33,7 +33,6 @@ from fieldcam.season.commands.checks import (
     mark_same_cluster,
     remove,
     reopen,
-    restore,
 )
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
@@ -125,7 +124,6 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "call_bare": lambda n: [on_list(call_bare)],
     "mark_same_cluster": lambda n: [on_list(mark_same_cluster)],
     "mark_other_cluster": lambda n: [on_list(mark_other_cluster, FIRST_DAY)],
-    "restore": lambda n: [on_list(restore)],
     "reopen": lambda n: [CONFIRM, on_list(reopen)],
     "redo": lambda n: [do(undo_last), do(redo)],
     "write_note": lambda n: [do(write_note, "hail")],
