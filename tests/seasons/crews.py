@@ -774,26 +774,12 @@ class WalkingCrew(Crew):
                 walk.send(do(run_if_current, subject, command))
             assert walk.state.season.entries == season.entries, "4: a late tap had an effect"
 
-    def _start_again(self, tag_id: int) -> None:
-        """Enter a size, and then discard it with everything else about the scan."""
-        self._replace_size(tag_id)
-        self._give_at(tag_id, captures.start_again)
-        self.orchard.counted.pop((tag_id, self.day), None)
-        rows = self._load_list(tag_id).fruitlets
-        assert not any(row.diameter_mm or row.answer for row in rows), f"2: a restart left {rows}"
-
     def _measure(self, tag_id: int) -> None:
         orchard = self.orchard
         if orchard.happens(Behavior.RETAKE, 0.3):
             self._scan(self.look(tag_id))
             self.correct_early(tag_id)
-            # Retake would discard only the last of two single photos.
-            if Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.6:
-                if self._load_list(tag_id).is_confirmed:
-                    self.open_check(tag_id).press(Control.REOPEN)
-                self._give_at(tag_id, captures.retake)
-            else:
-                self._start_again(tag_id)
+            self._retake(tag_id)
             self._check(tag_id)
         earlier = CommandSubject.from_state(self.walk.state)
         self._scan(self.look(tag_id))
@@ -810,6 +796,13 @@ class WalkingCrew(Crew):
         if self._is_measured(tag_id) and orchard.happens(Behavior.EXTRA_PHOTO, 0.4):
             self._take_and_discard_photo(tag_id)
         self.answer_or_postpone(tag_id)
+
+    def _retake(self, tag_id: int) -> None:
+        """Press Retake until the cluster has no photo left."""
+        if self._load_list(tag_id).is_confirmed:
+            self.open_check(tag_id).press(Control.REOPEN)
+        while self.load_season().get_scan(tag_id, self.day).active:
+            self._give_at(tag_id, captures.retake)
 
     def _retake_by_mistake(self, tag_id: int) -> None:
         self._give_at(tag_id, captures.retake)

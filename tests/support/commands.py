@@ -79,13 +79,6 @@ def retake(case: Case) -> Checked:
     return do(captures.retake), check
 
 
-def start_again(case: Case) -> Checked:
-    def check(message: str) -> bool:
-        return case.state.is_due and not case.listed.count(Presence.SIZED, Presence.SEEN)
-
-    return do(captures.start_again), check
-
-
 def correct_tag(case: Case) -> Checked:
     tag_id = 12 if case.tag_id == 11 else 11
 
@@ -234,7 +227,7 @@ def fill_sheet(case: Case) -> Checked:
 COMMANDS = {
     each.__name__: each
     for each in (
-        *(skip, retake, start_again, correct_tag, include, point, confirm, confirm_away),
+        *(skip, retake, correct_tag, include, point, confirm, confirm_away),
         *(call_bare, reopen, mark_hidden, mark_king, remove, match, add_by_hand, enter_size),
         *(enter_count, enter_caliper, finish_calipers, fill_sheet),
     )

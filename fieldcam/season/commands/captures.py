@@ -6,14 +6,14 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.scan_progress import check_unlocked, exclude_passes
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.season import Capture, Scan
 from fieldcam.types import EntryId, Status, cluster_name
 
 
 def retake(visit: OpenVisit) -> CommandOutcome:
     """Discard the latest pass with its extra views, or else the last single photo.
 
-    A scan that found no fruit is discarded whole. Pressing the key again discards nothing more.
+    A scan that found no fruit is discarded whole. Pressing the key again discards the scan's
+    earlier photos, after asking.
     """
     last = visit.require_capture()
     now = visit.now
@@ -28,6 +28,9 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     is_single = last.taken.pass_id is None
     attempt = scan.captures if now.load_list(tag_id).is_empty else scan.list_pass(last)
     discarded = [capture for capture in attempt if capture in scan.active]
+    if scan.active and not discarded:
+        visit.require_approval(f"Discard the earlier photos of {name} too?")
+        attempt = discarded = scan.active
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
         visit.store.append(*exclude_passes(visit, attempt))
@@ -55,33 +58,11 @@ def discard_foreign_photo(visit: OpenVisit, key: EntryId) -> None:
         visit.store.append(events.Moved(visit.id, None, photo.taken.tree))
 
 
-def start_again(visit: OpenVisit) -> CommandOutcome:
-    """Discard all of the current scan's photos, sizes and answers, after asking."""
-    visit.check_not_exposing()
-    tag_id = visit.require_tag()
-    scan = visit.now.season.get_scan(tag_id, visit.now.day)
-    name = cluster_name(tag_id)
-    corrections = len(scan.entries) + (scan.stored_list is not None)
-    amounts = []
-    if scan.active:
-        amounts.append(format_count(len(scan.active), "view"))
-    if corrections:
-        amounts.append(format_count(corrections, "correction"))
-    if scan.facts.last(events.Counted) and scan.count is not None:
-        amounts.append("the count")
-    if not amounts:
-        raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
-    discarded = " and ".join(amounts)
-    visit.require_approval(f"Discard today's {discarded} of {name}?")
-    visit.store.append(events.Restarted(visit.id, tag_id), *exclude_passes(visit, scan.captures))
-    return CommandOutcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
-
-
 def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     """Assign the latest pass or single photo to another tag, and move to that cluster.
 
-    A tag that is already done, or is not on a planned route, needs approval. Corrections that
-    were entered under the wrong tag since those photos are retracted.
+    A tag that is already done, or is not on a planned route, needs approval. A count that was
+    entered under the wrong tag since those photos is void.
     """
     last = visit.require_capture()
     now = visit.now
@@ -89,8 +70,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     visit.check_not_foreign(tag_id)
     captures = [last]
     had_list = False
-    retracted: list[events.Retracted] = []
-    voided: list[events.ScanEvent] = []
+    voided = []
     if last.tag_id is not None:
         scan = now.season.get_scan(last.tag_id, now.day)
         captures = [capture for capture in scan.list_pass(last) if capture in scan.active]
@@ -98,10 +78,12 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
             raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
         if last.tag_id != tag_id:
             had_list = captures[0].id in scan.checked.views
-            for number, statement in scan.entries.items():
-                if captures[0].precedes(statement.entry):
-                    retracted.append(events.Retracted(visit.id, scan.tag_id, number=number))
-            voided = _void_count_since(visit, scan, captures[0])
+            statements = scan.facts.statements
+            since = [said.event for said in statements if captures[0].precedes(said.entry)]
+            if any(isinstance(event, events.RowEvent | events.CalipersFinished) for event in since):
+                raise CommandRefusedError(f"Undo the caliper entries of tag {scan.tag_id} first.")
+            if any(isinstance(event, events.Counted) for event in since):
+                voided.append(events.Counted(visit.id, scan.tag_id, None))
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.state.is_known and last.tag_id != tag_id:
         visit.require_approval(f"Tag {tag_id} is already done. Is this another photo of it?")
@@ -109,7 +91,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
         visit.require_approval(f"Tag {tag_id} is not on this route. Add it to this tree?")
 
     keys = tuple(capture.id for capture in captures)
-    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided)
+    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *voided)
     # The photos must now count in the new tag's scan, unless the operator had discarded them.
     # Otherwise the command is refused, which rolls back its transaction with the events above.
     was_discarded_untagged = last.is_discarded and last.tag_id is None
@@ -122,8 +104,6 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     message = f"{what} assigned to tag {tag_id}."
     if was_discarded_untagged:
         message += " It was discarded, so take another."
-    if retracted:
-        message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
     if had_list:
         message += " Check its list again."
     if voided:
@@ -135,17 +115,6 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
         if capture.result is None or capture.result.status is Status.RETAKE
     )
     return CommandOutcome(message, to_reanalyze=to_reanalyze)
-
-
-def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.ScanEvent]:
-    """Return the event that voids a count or a whole sheet made since a capture, if any was."""
-    if any(
-        first.precedes(statement.entry) for statement in scan.facts.select(events.CalipersFinished)
-    ):
-        return [events.Restarted(visit.id, scan.tag_id)]
-    if any(first.precedes(statement.entry) for statement in scan.facts.select(events.Counted)):
-        return [events.Counted(visit.id, scan.tag_id, None)]
-    return []
 
 
 def write_note(visit: OpenVisit, text: str) -> str:

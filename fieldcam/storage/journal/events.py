@@ -536,15 +536,6 @@ class Skipped(ScanEvent, frozen=True):
         return "skipped"
 
 
-class Restarted(ScanEvent, frozen=True):
-    """The operator restarted a cluster's scan, which discards all earlier statements about it."""
-
-    undo = UndoScope.WALK, "starting again"
-
-    def describe(self) -> str:
-        return "started again"
-
-
 class CalipersFinished(ScanEvent, frozen=True):
     """All of the cluster's fruitlets were measured with calipers.
 

@@ -473,14 +473,11 @@ def _fold_scan(
     withdrawn_correction: events.ListStored | events.RowEvent | None,
     list_undos: Undos,
 ) -> Scan:
-    """Build a scan, without the statements from before it was started again or called bare.
+    """Build a scan, without the lists of discarded views, or entries from before a count of 0.
 
     `withdrawn_correction` is as in `Scan`.
     """
     standing = {capture.id for capture in captures if not capture.is_discarded}
-    restarts = [
-        statement.entry for statement in statements if isinstance(statement.event, events.Restarted)
-    ]
     lists = [
         stored
         for stored in Facts(statements).select(events.ListStored)
@@ -496,7 +493,7 @@ def _fold_scan(
         is_retaken = isinstance(event, events.ListStored) and standing.isdisjoint(
             event.checked.views
         )
-        if not (is_retaken or any(restart.has_seen(statement.entry) for restart in restarts)):
+        if not is_retaken:
             current.append(statement)
     facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
     counts = Facts(tuple(current)).select(events.Counted)
@@ -533,7 +530,7 @@ def _is_list_crossed(statements: Statements, captures: Iterable[Capture], undos:
     steps = []
     for statement in statements:
         is_denial = _is_zero_count(statement.event) and checked.rows
-        if is_denial or isinstance(statement.event, events.Restarted | events.Skipped):
+        if is_denial or isinstance(statement.event, events.Skipped):
             steps.append(statement.entry)
     for capture in captures:
         if capture.id in checked.views:

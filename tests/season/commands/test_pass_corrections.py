@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from support.factories.clusters import later, ring
+from support.factories.clusters import ring
 from support.outcomes import read_counted, read_list
 from support.requests import (
     SHOOT,
@@ -12,7 +12,6 @@ from support.requests import (
     STOP_PREVIEW,
     apply,
     do,
-    keep_hidden,
     on,
     one_more,
 )
@@ -22,7 +21,8 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
-from fieldcam.season.commands.captures import correct_tag, retake, start_again
+from fieldcam.season.commands.calipers import enter_caliper
+from fieldcam.season.commands.captures import correct_tag, retake
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
@@ -122,20 +122,14 @@ def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
     assert (len(get_scan(walk).views), get_state(walk, 12)) == (ARC_VIEWS, ScanState.TODO)
 
 
-@pytest.mark.integration
-def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
-    add_views(made, 0, ring())
-    visit = add_views(made, 4, later(ring(without=2)))
-    apply(visit, on(4, keep_hidden))
-    apply(visit, one_more(7.0))
-    before = read_counted(visit)
+def test_second_retake_discards_the_earlier_photos_after_asking(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0, 35)
+    apply(visit, do(retake))
     with pytest.raises(ApprovalRequiredError):
-        apply(visit, do(start_again))
-    apply(visit, do(start_again), is_approved=True)
-    assert read_counted(visit) == {}
-    assert list(read_list(visit.now.load_list(TAG_ID)).values()) == [(Presence.NOT_SEEN, None)] * 6
-    apply(visit, do(undo_last))
-    assert read_counted(visit) == before != {}
+        apply(visit, do(retake))
+    assert len(read_counted(visit)) == 6
+    apply(visit, do(retake), is_approved=True)
+    assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
 
 
 def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None:
@@ -158,11 +152,14 @@ def test_size_by_hand_outlasts_a_retake_and_finds_its_fruit_again(walk: SteppedW
     assert (after.keys(), after[1]) == (before.keys(), before[1])
 
 
-@pytest.mark.integration
-def test_size_by_hand_does_not_stay_with_the_wrong_tag(walk: SteppedWalk) -> None:
-    walk.send(on(1, enter_size, 1, 9.3))
-    walk.send(do(correct_tag, 12))
-    assert walk.state.season.load_list(TAG_ID, walk.state.day).fruitlets == ()
+def test_caliper_size_does_not_stay_with_the_wrong_tag(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0)
+    apply(visit, do(enter_caliper, 9.3))
+    with pytest.raises(CommandRefusedError):
+        apply(visit, do(correct_tag, 12))
+    for request in do(undo_last), do(correct_tag, 12):
+        apply(visit, request)
+    assert visit.now.load_list(TAG_ID).fruitlets == ()
 
 
 def test_undo_does_not_take_an_import_apart(made: StoredWalk) -> None:

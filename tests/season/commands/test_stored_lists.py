@@ -17,7 +17,7 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
-from fieldcam.season.commands.captures import retake, start_again
+from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import ShownList, add_outline, confirm_list
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
@@ -414,7 +414,7 @@ def test_finding_a_hidden_fruitlet_keeps_later_statements(ann: Crew, has_fallen:
     assert (len(later.fruitlets), later.on_tree, later.needs_check) == (5, 5 - has_fallen, False)
 
 
-@pytest.mark.parametrize("step", ["zero", "retake", "restart", "undo"])
+@pytest.mark.parametrize("step", ["zero", "retake", "undo"])
 def test_step_that_crosses_another_crews_list_needs_a_check(
     ann: Crew, bob: Crew, step: str
 ) -> None:
@@ -426,11 +426,10 @@ def test_step_that_crosses_another_crews_list_needs_a_check(
     requests = {
         "zero": do(enter_count, TAG, to_date(0), 0),
         "retake": do(retake),
-        "restart": do(start_again),
         "undo": do(undo_in_cluster, TAG),
     }
     apply(ann.open(0), requests[step], True)
-    if step in ("retake", "restart"):
+    if step == "retake":
         ann.circle(0, OWN, 8)
     ann.sync(bob)
     assert ann.load(0).needs_check and bob.load(0).needs_check

@@ -69,7 +69,6 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.VisitRedated(later, date(2026, 5, 26)),
         e.Moved(later, 21),
         e.VisitNoted(first, "Windy."),
-        e.Restarted(first, 21),
         e.Skipped(first, 21),
         e.Retracted(first, 11, number=8),
         e.Added(first, 11, number=9, is_new=True, diameter_mm=8.0),

@@ -12,8 +12,7 @@ from support.requests import apply, do
 from support.scans import TAG_ID
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.season.commands.captures import retake, start_again
-from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
@@ -82,11 +81,3 @@ def test_a_photo_that_the_operator_discarded_stays_so(made: StoredWalk) -> None:
     apply(visit, do(retake))
     reprocess(made, [SHARP] * 3)
     assert list_used(visit) == [True, True, False]
-
-
-def test_starting_again_also_discards_the_views_that_the_app_left_out(made: StoredWalk) -> None:
-    visit = photograph(made, [BLURRED, SHARP, SHARP])
-    apply(visit, do(go_to, TAG_ID))
-    apply(visit, do(start_again), is_approved=True)
-    reprocess(made, [SHARP] * 3)
-    assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
