@@ -158,8 +158,6 @@ class ListedFruitlet:
 
     Both count, until the operator removes or matches one, or confirms the list.
     """
-    marks: tuple[str, ...] = ()
-    """What else the operator said about it today, such as "king"."""
     source: SizeSource | None = None
     """The instrument that gave its diameter, or None if it has none."""
     camera_mm: float | None = None

@@ -144,10 +144,6 @@ def mark_hidden(case: Case) -> Checked:
     return do(keep_hidden, case.pick), lambda _: case.new_row.presence is Presence.SEEN
 
 
-def mark_king(case: Case) -> Checked:
-    return do(fruitlets.mark_king, case.pick), lambda _: "king" in case.new_row.marks
-
-
 def remove(case: Case) -> Checked:
     def check(message: str) -> bool:
         is_gone = case.row.before is not None or case.listed.find(case.row.number) is None
@@ -228,7 +224,7 @@ COMMANDS = {
     each.__name__: each
     for each in (
         *(skip, retake, correct_tag, include, point, confirm, confirm_away),
-        *(call_bare, reopen, mark_hidden, mark_king, remove, match, add_by_hand, enter_size),
+        *(call_bare, reopen, mark_hidden, remove, match, add_by_hand, enter_size),
         *(enter_count, enter_caliper, finish_calipers, fill_sheet),
     )
 }

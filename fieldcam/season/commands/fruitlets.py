@@ -98,17 +98,6 @@ def _plan_renumbering(
     ]
 
 
-def mark_king(visit: OpenVisit, pick: Pick) -> str:
-    """Mark a fruitlet as its cluster's king (central) fruit, replacing an earlier choice."""
-    row = find_row(visit, pick)
-    if not row.marks:
-        pixels = visit.now.season.locate_refs(row.earlier_refs + row.refs)
-        scan = visit.get_id_on(pick.day), pick.tag_id
-        views = visit.now.season.load_list(pick.tag_id, pick.day).used
-        visit.store.append(events.KingChosen(*scan, number=row.number, pixels=pixels, views=views))
-    return f"Fruitlet {row.number} was marked as the king fruit."
-
-
 def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float) -> str:
     """Add a fruitlet with its caliper size. The pick has the `next_number` of the list shown.
 

@@ -677,20 +677,6 @@ class Calipered(RowEvent, frozen=True, kw_only=True):
         return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
 
 
-class KingChosen(FruitletEvent, frozen=True, kw_only=True):
-    """A fruitlet is the cluster's king (central) fruit."""
-
-    undo = UndoScope.FRUITLETS, "the king fruit"
-
-    @property
-    def fact(self) -> str:
-        """A name without the number, so that choosing another king replaces the earlier one."""
-        return "the king fruit"
-
-    def describe(self) -> str:
-        return f"fruitlet {self.number}: king"
-
-
 # A capture: its results, and the operator's corrections to it.
 
 

@@ -93,10 +93,7 @@ def compute_lists(
         tracking = replace(
             tracking, tracks=baseline.tracks, reconstructions={}, position_estimates={}
         )
-    by_day = {}
-    for scan in scans:
-        fruitlet_list = list_fruitlets(tracking, scan.day)
-        by_day[scan.day] = _mark_king(fruitlet_list, scan, views)
+    by_day = {scan.day: list_fruitlets(tracking, scan.day) for scan in scans}
     view_ids = [view.id for scan in scans for view in scan.views]
     unreadable = tuple(key for key in view_ids if key not in views)
     current = {view.id for scan_input in inputs for view in scan_input.views}
@@ -255,16 +252,3 @@ def _follow_pixels(
         refs = (followed[ref] for ref in find_refs(discarded, pixels) if ref in followed)
         pixels += locate_refs(successor.views, refs)
     return pixels
-
-
-def _mark_king(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) -> FruitletList:
-    """Return a list in which the row of the fruit that was chosen as the king has that mark."""
-    if (king := scan.facts.last(events.KingChosen)) is None:
-        return listed
-    numbers = [] if king.pixels else [king.number]
-    numbers += filter(None, map(listed.numbers.get, find_refs(views.values(), king.pixels or ())))
-    rows = (
-        replace(row, marks=("king",)) if [row.number] == numbers[-1:] else row
-        for row in listed.fruitlets
-    )
-    return replace(listed, fruitlets=tuple(rows))

@@ -39,7 +39,7 @@ TABLES = {
     "fruitlets": _declare(
         tree=str, tag=int, number=int, state=str, diameter_mm=float, sd_mm=float,
         rate_mm_per_day=float, measured_by=str, camera_mm=float, calipers_mm=float,
-        match_confidence=float, found_as=int, answer=str, marks=str,
+        match_confidence=float, found_as=int, answer=str,
     ),
     "detections": _declare(
         tree=str, tag=int, view=int, number=int, diameter_mm=float, sd_mm=float, is_struck=bool,
@@ -85,7 +85,6 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
                 "match_confidence": row.confidence if row.before and row.refs else None,
                 "found_as": row.found_as,
                 "answer": row.answer and row.answer.value,
-                "marks": LIST_SEPARATOR.join(row.marks),
             }
 
 

@@ -25,7 +25,7 @@ from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.checks import call_bare, remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
+from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -184,7 +184,6 @@ CORRECTIONS = {
     "match": [on(1, match, 1)],
     "size": [on(1, enter_size, 1, 11.0)],
     "unfinished sheet": [do(enter_caliper, 11.0, 1)],
-    "king": [on(1, mark_king)],
     "added": [one_more(9.0)],
     "added and joined": [one_more(9.0), on(7, match, 1)],
     "added and removed": [one_more(9.0), on(7, remove)],

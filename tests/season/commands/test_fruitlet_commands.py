@@ -32,7 +32,7 @@ from fieldcam.season.commands.checks import (
     remove,
 )
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
-from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, mark_king, match
+from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, match
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -160,9 +160,8 @@ def test_size_far_from_camera_size_is_confirmed_once(
         *(on(1, enter_size, 1, size_mm) for size_mm in (0.0, 101.0, math.nan)),
         *(one_more(size_mm) for size_mm in (0.0, math.nan)),
         on(9, enter_size, 1, 9.0),
-        on(9, mark_king),
         on(9, remove),
-        on(1, mark_king, tag_id=12),
+        on(1, remove, tag_id=12),
         on(1, match, 9),
         on(1, match, 2),
         on(1, match, 0),
@@ -203,24 +202,18 @@ def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
         do(go_to, TAG_ID),
         on(1, match, 2),
         on(3, enter_size, 3, 9.5),
-        on(1, mark_king, tag_id=12),
-        on(1, mark_king),
+        on(1, remove, tag_id=12),
+        on(4, remove),
         one_more(8.0),
     ):
         apply(second, request)
     undone = [apply(second, do(undo_in_cluster, TAG_ID)) for _ in range(4)]
-    labels = "the added fruitlet", "the king fruit", "the caliper size", "the match"
+    labels = "the added fruitlet", "the correction", "the caliper size", "the match"
     assert undone == [f"Undone: {label} on tag 11." for label in labels]
     with pytest.raises(CommandRefusedError, match="no change to undo"):
         apply(second, do(undo_in_cluster, TAG_ID))
     assert second.now.load_list(TAG_ID) == before
-    assert second.now.load_list(12).fruitlets[0].marks == ("king",)
-
-
-def test_a_cluster_has_one_king(first: OpenVisit) -> None:
-    for number in (1, 3):
-        apply(first, on(number, mark_king))
-    assert [each.marks for each in first.now.load_list(TAG_ID).fruitlets] == [(), (), ("king",)]
+    assert second.now.load_list(12).is_changed
 
 
 @pytest.mark.parametrize("is_rejected", [False, True])
@@ -260,7 +253,6 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     ("command", "arguments"),
     [
         (keep_hidden, []),
-        (mark_king, []),
     ],
 )
 def test_repeated_answer_changes_nothing_more(
@@ -295,26 +287,6 @@ def check_repeat(visit: OpenVisit, request: Request) -> None:
     with suppress(CommandRefusedError):
         apply(visit, request)
     assert visit.now.load_list(TAG_ID) == once != before
-
-
-@pytest.mark.integration
-def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second: OpenVisit) -> None:
-    camera_mm = second.now.load_list(TAG_ID).fruitlets[2].diameter_mm
-    for request in (
-        on(3, mark_king),
-        on(3, enter_size, 3, 9.0),
-        on(3, match, 1),
-        on(3, enter_size, 3, 9.5),
-    ):
-        apply(second, request, is_approved=True)
-    rows, sheet = (
-        second.now.load_list(TAG_ID).fruitlets,
-        second.now.season.get_scan(TAG_ID, second.now.day).caliper_sheet,
-    )
-    assert [(e.number, e.camera_mm, e.diameter_mm) for e in rows if e.marks] == [
-        (1, camera_mm, 9.0)
-    ]
-    assert {number: each.diameter_mm for number, each in sheet.items()} == {1: 9.0, 3: 9.5}
 
 
 @pytest.mark.integration

@@ -19,7 +19,7 @@ from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
+from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -259,7 +259,7 @@ def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
 def test_fruitlet_added_by_another_crew_keeps_its_number_and_its_own_row(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    apply(scan(made, 0, ring()), on(1, mark_king))
+    scan(made, 0, ring())
     with small_store(tmp_path_factory.mktemp("other")) as store:
         unaware = scan(StoredWalk(store, count(5000)), 4, later(ring(without=0)))
         apply(unaware, one_more(11.5))

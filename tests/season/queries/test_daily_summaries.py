@@ -18,8 +18,8 @@ from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.history import ClusterHistory, load_block_days, load_history
 from fieldcam.storage.journal.events import (
+    Counted,
     Kept,
-    KingChosen,
     PhotoNoted,
     Skipped,
     TagCorrected,
@@ -88,7 +88,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
         Kept(capture),
         TagCorrected(capture, 11),
         PhotoNoted(capture, "A leaf."),
-        KingChosen(visit, 11, number=1),
+        Counted(visit, 11, 5),
         Skipped(visit, 11),
     ):
         store.append(event, why="so")
@@ -99,7 +99,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
         "Ann: kept (so)",
         "Ann: tag set to 11 (so)",
         "Ann: note: A leaf. (so)",
-        "Ann: fruitlet 1: king (so)",
+        "Ann: counted 5 fruitlets (so)",
         "Ann: skipped (so)",
     ]
 

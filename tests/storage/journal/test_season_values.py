@@ -12,7 +12,6 @@ from support.requests import Request, apply, choose_other_cluster, do, on, on_li
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.season.commands.checks import remove
-from fieldcam.season.commands.fruitlets import mark_king
 from fieldcam.season.commands.location import find_last_walk
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
@@ -20,8 +19,8 @@ from fieldcam.season.queries.history import load_history
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import (
     Calipered,
+    Counted,
     Kept,
-    KingChosen,
     Moved,
     PhotoNoted,
     RoutePlanned,
@@ -156,7 +155,6 @@ def test_other_cluster_than_the_views_suggest_counts_once_it_is_confirmed(walk: 
 
 CORRECTIONS = {
     "removed": (on(5, remove), 4),
-    "king": (on(1, mark_king), 5),
     "added": (one_more(8.0), 6),
 }
 
@@ -187,7 +185,7 @@ def test_cluster_history(walk: StoredWalk) -> None:
     first, second = walk.visit(), walk.visit(3)
     early, late = walk.accept(first, 11, fruitlets=5), walk.take(second, 11).key
     walk.read(late, 11, fruitlets=4)
-    walk.store.append(KingChosen(second, 11, number=2))
+    walk.store.append(Counted(second, 11, 4))
     walk.store.append(PhotoNoted(late, "leaf"))
     walk.store.append(Calipered(first, 12, number=1, diameter_mm=9.0))
     history = load_history(walk.season, 11)
@@ -195,7 +193,7 @@ def test_cluster_history(walk: StoredWalk) -> None:
     assert [(e.id, e.is_kept) for e in captures] == [(early, True), (late, False)]
     assert [(e.statement.event.describe(), e.capture, e.day.day) for e in history.corrections] == [
         ("kept", early, 21),
-        ("fruitlet 2: king", None, 24),
+        ("counted 4 fruitlets", None, 24),
         ("note: leaf", late, 24),
     ]
 

@@ -22,8 +22,8 @@ from fieldcam.storage.journal.events import (
     BlockRenamed,
     Calipered,
     CalipersFinished,
+    Counted,
     Kept,
-    KingChosen,
     Sprayed,
     TagAssigned,
     TagCorrected,
@@ -98,7 +98,7 @@ def test_slow_update_does_not_overwrite_a_newer_one(walk: StoredWalk) -> None:
 
 def test_only_changed_clusters_are_tracked_again(walk: StoredWalk) -> None:
     walk.store.append(Sprayed(walk.block, FIRST_DAY, "NAA"))
-    walk.store.append(KingChosen(walk.visit(), 12, number=2))
+    walk.store.append(Counted(walk.visit(), 12, 0))
     forget_caches()
     with patch.object(
         StoredSeason, "track", autospec=True, side_effect=StoredSeason.track
@@ -106,7 +106,9 @@ def test_only_changed_clusters_are_tracked_again(walk: StoredWalk) -> None:
         update_tables(walk.store)
         forecast_block(walk.season)
     assert [each.args[1] for each in track.call_args_list] == [12]
-    assert select(walk.store, "SELECT tag, number FROM fruitlets WHERE marks = 'king'") == [(12, 2)]
+    assert select(walk.store, "SELECT DISTINCT tag FROM corrections WHERE kind = 'Counted'") == [
+        (12,)
+    ]
 
 
 @pytest.mark.parametrize(

@@ -35,13 +35,13 @@ from fieldcam.season.commands.checks import (
     reopen,
 )
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size, mark_king, match
+from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.season.commands.teamwork import resolve_conflict
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import load_clusters
-from fieldcam.storage.journal.events import Added, KingChosen
+from fieldcam.storage.journal.events import Added
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting
 from fieldcam.types.blocks import PlannedStop
@@ -76,7 +76,7 @@ class Crew:
         for scan in (scan for visit in season.visits.values() for scan in visit.scans):
             for number, sighting in scan.caliper_sheet.items():
                 yield (scan.tag_id, scan.day, number), sighting
-            for each in (*scan.facts.all(Added), *scan.facts.all(KingChosen)):
+            for each in scan.facts.all(Added):
                 yield (scan.tag_id, scan.day, each.fact), each.describe()
             if scan.stored_list is not None:
                 yield (scan.tag_id, scan.day, "the list"), len(scan.checked.rows)
@@ -128,7 +128,6 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "redo": lambda n: [do(undo_last), do(redo)],
     "write_note": lambda n: [do(write_note, "hail")],
     "add_hidden": lambda n: [on(None, keep_hidden) if n % 2 else one_more()],
-    "mark_king": lambda n: [on(n + 1, mark_king)],
     "remove": lambda n: [on(n + 1, remove)],
     "add_by_hand": lambda n: [do(go_to, 11), one_more(9.0 + n)],
     "match": lambda n: [on(1, match, n)],

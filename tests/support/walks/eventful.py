@@ -73,7 +73,6 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.Retracted(first, 11, number=8),
         e.Added(first, 11, number=9, is_new=True, diameter_mm=8.0),
         e.Missing(later, 11, number=1, seen_at=(one, (220, 100)), answer=Answer.FALLEN),
-        e.KingChosen(first, 11, number=2),
         e.Counted(first, 11, 5),
         e.Calipered(later, 12, number=1, diameter_mm=14.0),
         e.CalipersFinished(later, 12),

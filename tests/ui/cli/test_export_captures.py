@@ -37,8 +37,8 @@ def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> No
     out = tmp_path / "all.csv"
     assert run(capsys, "export", "csv", out, "--data", field)[0] == ExitCode.OK
     first = {row["detection"]: row for row in read_rows(out, cluster="11", view="1")}
-    assert [first["0"][name] for name in ("fruitlet", "diameter_mm", "calipers_mm", "marks")] == [
-        "5", "9.0", "9.2", "king",
+    assert [first["0"][name] for name in ("fruitlet", "diameter_mm", "calipers_mm")] == [
+        "5", "9.0", "9.2",
     ]  # fmt: skip
     assert first["1"]["is_struck"] == "True"
     assert (first["2"]["diameter_mm"], first["2"]["measured_by"]) == ("", "")

@@ -22,7 +22,7 @@ from fieldcam._version import __version__
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.checks import Pick, add_outline, remove
-from fieldcam.season.commands.fruitlets import enter_size, mark_king
+from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import check_records
 from fieldcam.storage.journal.events import Exclusion, PassExcluded
@@ -192,13 +192,11 @@ def test_statements_stay_with_their_fruit_and_undo_restores_all(
     farm.outline(farm.wrong)
     enter_size(farm.visit, pick(1), 7, 12.5)
     remove(farm.visit, pick(2))
-    mark_king(farm.visit, pick(3))
     before = farm.list_sizes()
     assert before == scaled(3, 4, 5, by=SCALE) | {7: 12.5}
     done = farm.correct()
     assert (done["changed"], done["unmatched"], done["unmeasured"]) == (3, [], [])
     assert farm.list_sizes() == scaled(3, 4, 5) | {7: 12.5}
-    assert farm.visit.now.load_list(TAG).fruitlets[0].marks == ("king",)
     name = farm.store.save_calibration(farm.right.read_bytes()).name
     assert select(farm.store, "SELECT DISTINCT calibration FROM captures") == [(name,)]
     assert select(farm.store, "SELECT round(diameter_mm, 3) FROM fruitlets WHERE number = 5") == [

@@ -13,7 +13,6 @@ from support.walks.stored import StoredWalk, list_events, small_store
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.checks import remove
-from fieldcam.season.commands.fruitlets import mark_king
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
@@ -83,15 +82,15 @@ def test_earlier_results_can_be_reactivated(store: Store) -> None:
 
 def test_fruitlet_annotations_carry_over(store: Store) -> None:
     visit = OpenVisit(store, StoredWalk(store).visit())
-    for request in (do(go_to, 11), on(2, remove), on(3, mark_king), one_more(6.0)):
+    for request in (do(go_to, 11), on(2, remove), one_more(6.0)):
         apply(visit, request)
     reprocess_all(store)
     for config in (NEW, None, NEW):
         activation = activate_results(store, list_all(store, config))
     # Each capture had a confirmed number 4, which the new results lack.
     assert len(activation.unmatched) == 4
-    rows = [(e.number, e.diameter_mm, e.marks) for e in visit.now.load_list(11).fruitlets]
-    assert rows == [(1, 8.7, ()), (3, 7.2, ("king",)), (4, None, ()), (5, 6.0, ())]
+    rows = [(e.number, e.diameter_mm) for e in visit.now.load_list(11).fruitlets]
+    assert rows == [(1, 8.7), (3, 7.2), (4, None), (5, 6.0)]
     assert visit.now.load_list(11).needs_check  # No analysis takes a stored list's member away.
 
 
