@@ -1,6 +1,6 @@
 """The caliper sizes of a trial, from a table or from the app."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import date
 from pathlib import Path
 
@@ -63,24 +63,16 @@ def get_sightings(record: BlockRecord, tag_id: int, day: date) -> dict[str, Sigh
     return {fruit.fruitlet: fruit.sightings[day] for fruit in fruitlets if day in fruit.sightings}
 
 
-def match_entered_sizes(
-    entered: Mapping[int, Sighting], table: Mapping[str, Sighting]
-) -> dict[int, str | None]:
-    """Return by row number the table's fruitlet with each size that was entered in the app.
-
-    Both arguments are for one cluster and day. A size that the table lacks gives None.
-    """
-    unused_mm = {name: seen.diameter_mm for name, seen in table.items() if seen.diameter_mm}
-    names: dict[int, str | None] = {}
-    for number, seen in entered.items():
-        if seen.diameter_mm is None:
-            continue
-        equal = [name for name, mm in unused_mm.items() if abs(mm - seen.diameter_mm) <= SAME_MM]
-        name = str(number) if str(number) in equal else next(iter(equal), None)
-        names[number] = name
-        if name is not None:
-            del unused_mm[name]
-    return names
+def _count_lacking_sizes(entered: Iterable[Sighting], table: Iterable[Sighting]) -> int:
+    """Count the sizes that were entered in the app for one scan, and that its table lacks."""
+    unused_mm = [seen.diameter_mm for seen in table if seen.diameter_mm]
+    lacking = 0
+    for entered_mm in (seen.diameter_mm for seen in entered if seen.diameter_mm):
+        if equal := [size_mm for size_mm in unused_mm if abs(size_mm - entered_mm) <= SAME_MM]:
+            unused_mm.remove(equal[0])
+        else:
+            lacking += 1
+    return lacking
 
 
 def list_table_notes(season: Season, table: CaliperTable) -> list[str]:
@@ -89,7 +81,7 @@ def list_table_notes(season: Season, table: CaliperTable) -> list[str]:
     missing = 0
     for scan in (scan for visit in season.visits.values() for scan in visit.scans):
         sightings = get_sightings(table.observed, scan.tag_id, scan.day)
-        missing += list(match_entered_sizes(scan.caliper_sheet, sightings).values()).count(None)
+        missing += _count_lacking_sizes(scan.caliper_sheet.values(), sightings.values())
     if missing:
         notes.append(
             f"The table lacks {missing} of the caliper sizes that were entered in the app."

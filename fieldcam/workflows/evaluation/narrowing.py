@@ -97,7 +97,6 @@ def _simulate_camera(
             scan,
             camera=replace(scan.camera, fruitlets=tuple(rows)),
             calipers={str(number_of[name]): seen for name, seen in scan.calipers.items()},
-            known_rows={str(number_of[name]): number_of[name] for name in scan.known_rows},
         )
 
 

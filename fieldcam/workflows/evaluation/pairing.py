@@ -72,20 +72,18 @@ def _pair_scan(
     """Yield the pairs of one scan. The camera's sizes are divided by `scale` to choose them."""
     camera_mm = scan.camera_mm
     calipers_mm = scan.calipers_mm
-    rows = [row for row in camera_mm if row not in scan.known_rows.values()]
-    names = [name for name in calipers_mm if name not in scan.known_rows]
+    rows = list(camera_mm)
+    names = list(calipers_mm)
     costs_mm2 = np.zeros((len(rows), len(names)))
     for visit in scan, *others:
         by_camera = np.array([visit.camera_mm.get(row, np.nan) for row in rows])[:, None] / scale
         by_calipers = np.array([visit.calipers_mm.get(name, np.nan) for name in names])
         costs_mm2 += np.nan_to_num((by_camera - by_calipers) ** 2)
         costs_mm2 += UNPAIRED_COST_MM2 * (np.isnan(by_camera) != np.isnan(by_calipers))
-    partners = dict(scan.known_rows)
     for row_index, name_index in zip(*linear_sum_assignment(costs_mm2), strict=True):
-        partners[names[name_index]] = rows[row_index]
-    for name, row in partners.items():
-        if row in camera_mm:
-            yield FruitletMatch(scan, row, name, camera_mm[row], calipers_mm[name])
+        row = rows[row_index]
+        name = names[name_index]
+        yield FruitletMatch(scan, row, name, camera_mm[row], calipers_mm[name])
 
 
 def pair_unrelated(scans: Sequence[TrialScan], is_numbered: bool) -> list[FruitletMatch]:
@@ -96,9 +94,7 @@ def pair_unrelated(scans: Sequence[TrialScan], is_numbered: bool) -> list[Fruitl
     for shift in range(1, min(len(tags), MAX_SHIFTS + 1)):
         other_tag = dict(zip(tags, tags[shift:] + tags[:shift], strict=True))
         mixed = [
-            replace(
-                scan, calipers=calipers.get((other_tag[scan.tag_id], scan.day), {}), known_rows={}
-            )
+            replace(scan, calipers=calipers.get((other_tag[scan.tag_id], scan.day), {}))
             for scan in scans
         ]
         matches += pair_sizes(mixed, is_numbered)

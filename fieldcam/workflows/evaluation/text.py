@@ -134,10 +134,7 @@ def _answer_sizes(comparison: CaliperComparison) -> TrialSection:
     if comparison.visits is not None:
         rows.append(_format_agreement("growth rates, mm/day", comparison.rates))
         sentences.append("The rates are from {} to {}.".format(*comparison.visits))
-    known = sum(match.name in match.scan.known_rows for match in comparison.sizes)
-    if known:
-        sentences.append(f"{format_count(known, 'size')} entered in the app kept the chosen row.")
-    if known < len(comparison.sizes):
+    if comparison.sizes:
         sentences.append(PAIRING_CAVEAT)
         if (narrowing := comparison.narrowing) is not None:
             of_rates = "" if narrowing.rates is None else f" and {narrowing.rates:.0%} for rates"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from datetime import date
 
 from fieldcam.errors import CorruptResultError
@@ -15,7 +15,7 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import BlockRecord, Presence, Sighting
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
-from fieldcam.workflows.evaluation.calipers import get_sightings, match_entered_sizes
+from fieldcam.workflows.evaluation.calipers import get_sightings
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -28,8 +28,6 @@ class TrialScan:
     """The list without any correction."""
     calipers: Mapping[str, Sighting]
     """By the fruitlet's name in the table."""
-    known_rows: Mapping[str, int | None] = field(default_factory=dict)
-    """The row of each caliper size that was entered in the app, or None if the camera lacks it."""
     is_complete: bool = True
     """Whether the calipers covered the whole cluster. If not, only sizes and rates are compared."""
     corrections: int = 0
@@ -102,36 +100,17 @@ def load_trial_scans(
         day = unaided.day
         scan = season.get_scan(tag_id, day)
         sightings = get_sightings(calipers, tag_id, day)
-        names = match_entered_sizes(season.load_sheet(tag_id, day), sightings)
-        known_rows = _find_rows(names, season.load_list(tag_id, day), lists[day]) if names else {}
         trial_scans.append(
             TrialScan(
                 tag_id,
                 day,
                 lists[day],
                 sightings,
-                known_rows,
                 corrections=_count_corrections(season, scan),
                 views=unaided.views,
             )
         )
     return trial_scans
-
-
-def _find_rows(
-    names: Mapping[int, str | None], corrected: FruitletList, unaided: FruitletList
-) -> dict[str, int | None]:
-    """Return by name the unaided row that has the detections of each named row of the app."""
-    if not corrected.used:  # The sheet was not made beside these photos.
-        return {}
-    rows: dict[str, int | None] = {}
-    numbers = unaided.numbers
-    for row in corrected.fruitlets:
-        if (name := names.get(row.number)) is not None:
-            shared = [numbers[ref] for ref in row.refs if ref in numbers]
-            number = max(shared, key=shared.count, default=None)
-            rows[name] = None if number in rows.values() else number
-    return rows
 
 
 def _count_corrections(season: StoredSeason, scan: Scan) -> int:
@@ -142,14 +121,6 @@ def _count_corrections(season: StoredSeason, scan: Scan) -> int:
             continue
         if (event.tag_id, season.days.get(event.visit)) != (scan.tag_id, scan.day):
             continue
-        match event:
-            case (
-                events.ListStored()
-                | events.Added()
-                | events.Matched()
-                | events.Counted(fruitlets=0)
-            ):
-                count += 1
-            case events.Missing() | events.Calipered():
-                count += not scan.is_calipered
+        is_called_bare = isinstance(event, events.Counted) and event.fruitlets == 0
+        count += is_called_bare or isinstance(event, events.ListStored)
     return count

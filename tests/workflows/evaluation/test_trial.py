@@ -9,9 +9,9 @@ from support.requests import apply, do, on
 from support.trials import TAGS, Trial
 
 from fieldcam.errors import InputError
+from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.counts import enter_count
-from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.storage.formats.output import Json
 from fieldcam.types import Floats
 from fieldcam.workflows.evaluation.comparison import compare_block, sum_counts
@@ -215,11 +215,12 @@ def test_struck_rows_still_count_against_the_camera(trial: Trial) -> None:
     assert {"extra_fruit", "corrections_left_out", "no_forecast"} == set(result["warnings"])
 
 
-def test_size_entered_in_the_app_keeps_its_row(trial: Trial) -> None:
+def test_size_entered_in_the_app_is_paired_by_size_and_not_by_its_row(trial: Trial) -> None:
     trial.scan(0, tags=[1])
-    first, second, *_ = trial.open(0).now.load_list(1).fruitlets
-    apply(trial.open(0), on(1, enter_size, 1, second.diameter_mm, tag_id=1), is_approved=True)
+    _, second, *_ = trial.open(0).now.load_list(1).fruitlets
+    for request in do(open_cluster, 1), do(enter_caliper, second.diameter_mm, 1):
+        apply(trial.open(0), request, is_approved=True)
     comparison = compare_block(trial.walk.season)
     (match,) = comparison.sizes
-    assert (match.camera, match.calipers) == (first.diameter_mm, second.diameter_mm)
+    assert match.camera == match.calipers == second.diameter_mm
     assert sum_counts(comparison.scans).extra == 0
