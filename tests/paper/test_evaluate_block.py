@@ -9,13 +9,17 @@ import pytest
 from support.cli import Capture
 from support.evaluated_block import run_evaluate_block
 from support.html import extract_page_text
+from support.requests import apply, on_list
 from support.walks.grown import DAYS, OFF_MM, caliper_table, grown_field
+from support.walks.stored import StoredWalk, small_store
 
 from export.evaluate.paper import blocks
 from export.evaluate.paper.blocks import explain_withheld_forecasts
 from export.evaluate.paper.scores import FateScore
 from export.evaluate.paper.text import format_fates
 from fieldcam.errors import ExitCode
+from fieldcam.season.commands.checks import reopen
+from fieldcam.season.commands.visit import OpenVisit
 
 pytestmark = pytest.mark.integration
 
@@ -100,6 +104,31 @@ def test_json_has_metrics_of_paper(capsys: Capture, field: Path, tmp_path: Path)
         " common, and 10 are needed.",
     ]
     assert found["seconds_per_cluster"]
+
+
+def test_numbers_of_the_table_are_not_joined_to_the_labels(
+    capsys: Capture, field: Path, tmp_path: Path
+) -> None:
+    table = caliper_table(tmp_path / "calipers.csv")
+    table.write_text(re.sub(r",([1-4]),", lambda n: f",{5 - int(n[1])},", table.read_text()))
+    _, out, _ = run_evaluate_block(
+        capsys, "--data", field, "--block", "North", "--calipers", table, "--json"
+    )
+    assert json.loads(out)["result_sets"][0]["sizes"]["all"]["mae_mm"] == OFF_MM
+
+
+def test_matches_are_scored_only_against_confirmed_lists(
+    capsys: Capture, field: Path, tmp_path: Path
+) -> None:
+    with small_store(field) as store:
+        apply(OpenVisit(store, StoredWalk(store).visit()), on_list(reopen, tag_id=11))
+    table = caliper_table(tmp_path / "calipers.csv")
+    _, out, _ = run_evaluate_block(
+        capsys, "--data", field, "--block", "North", "--calipers", table, "--json"
+    )
+    (results,) = json.loads(out)["result_sets"]
+    assert results["end_to_end"][0]["association"]["possible"] == 4
+    assert results["sizes"]["all"]["measured"] == 16
 
 
 def test_text_has_tables_and_files_are_written(

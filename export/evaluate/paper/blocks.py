@@ -1,11 +1,10 @@
 """The paper's scores for a stored block: its sizes, association, forecasts and timing."""
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from datetime import date
 
-from export.evaluate.paper.clusters import NamedCluster, iter_named_clusters
+from export.evaluate.paper.clusters import NamedCluster, iter_named_clusters, name_by_size
 from export.evaluate.paper.pairs import (
     explain_unmatched_days,
     explain_withheld_sizes,
@@ -23,15 +22,20 @@ from fieldcam.storage.journal.season import Season
 from fieldcam.storage.spreadsheets.calipers import CaliperTable
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import Association
-from fieldcam.types import BlockRecord, is_pause, parse_fruit_number
+from fieldcam.types import BlockRecord, is_pause
 from fieldcam.workflows.evaluation.calipers import (
     explain_no_overlap,
     list_table_notes,
     load_entered_table,
 )
+from fieldcam.workflows.evaluation.text import PAIRING_CAVEAT
 
 STORED_RESULTS = "stored results"
 """The name of the result set that the data folder holds."""
+ASSOCIATION_CAVEAT = (
+    "Matches are scored against the confirmed lists only. These began as the tracker's own answer,"
+    " so they favor the geometry method unless a person has compared every match."
+)
 MIN_CLUSTERS = 10
 """The minimum for comparing forecasts. With fewer clusters, one fruitlet shifts the set by points.
 """
@@ -58,20 +62,20 @@ def evaluate_block(
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
     forecasts = _Forecasts(calipers, days, photographed & measured)
     predict = forecasts.predict_set_pct
-    scores = [score_results(STORED_RESULTS, iter_named_clusters(season), calipers, predict)]
+    paired = name_by_size(season, calipers)
+    scores = [score_results(STORED_RESULTS, iter_named_clusters(season), paired, predict)]
     if not any(pair.shown and pair.calipers_mm is not None for pair in scores[0].pairs):
         raise InputError(
-            f"No fruit in block {season.block.label} has the same tag, number and date in the"
-            " photos and in the caliper table.",
-            f"{explain_no_overlap(calipers.visits, days)} The fruitlets need the table's numbers,"
-            " from the Cluster screen.",
+            f"No cluster of block {season.block.label} has photos and caliper sizes of one day.",
+            explain_no_overlap(calipers.visits, days),
         )
     if by_sgbm is not None:
         again = by_sgbm(iter_named_clusters(season), len(photographed))
         methods = [Association.GEOMETRY]
-        scores.append(score_results("reanalyzed with SGBM", again, calipers, predict, methods))
+        scores.append(score_results("reanalyzed with SGBM", again, paired, predict, methods))
     persist_pct = predict(calipers)
-    notes = (*table_notes, _describe_unshared_tags(photographed, measured), *forecasts.reasons)
+    unshared = _describe_unshared_tags(photographed, measured)
+    notes = (PAIRING_CAVEAT, ASSOCIATION_CAVEAT, *table_notes, unshared, *forecasts.reasons)
     return Evaluation(
         season.block.label,
         persist_pct,
@@ -88,44 +92,14 @@ def evaluate_block(
 
 
 def _interpret_table(season: Season, table: CaliperTable) -> tuple[BlockRecord, list[str]]:
-    """Return a table's numbered sizes without blanks and suspected typos, and notes on those."""
-    if not table.observed.table.is_numbered:
-        raise InputError(
-            "The paper's tables match sizes by fruit name, never by size, but the table has none.",
-            "Fill in the `fruit` column, or use `fieldcam evaluate`.",
-        )
+    """Return a table's sizes without blanks and suspected typos, and notes on those."""
     calipers, choices = fill_blanks(table.observed, table.assumptions)
-    calipers, renumbered = _number_named_fruitlets(calipers)
     typos = find_season_typos(calipers)
-    notes = [*list_table_notes(season, table), renumbered]
+    notes = list_table_notes(season, table)
     notes += [f"{format_choice(choice)}." for choice in choices]
     notes += format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos))
     calipers = exclude_sizes(calipers, (typo.size for typo in typos))
     return replace(calipers, name=season.block.label), notes
-
-
-def _number_named_fruitlets(calipers: BlockRecord) -> tuple[BlockRecord, str]:
-    """Replace the names that a table gives in a cluster (king, L1, L2) by numbers, in order.
-
-    The note, which is usually empty, names the clusters in which that changes a number.
-    """
-    named = {
-        each.tag_id for each in calipers.fruitlets if parse_fruit_number(each.fruitlet) is None
-    }
-    counts = Counter[int]()
-    fruitlets = []
-    changed = set()
-    for each in calipers.fruitlets:
-        counts[each.tag_id] += 1
-        number = str(counts[each.tag_id]) if each.tag_id in named else each.fruitlet
-        if parse_fruit_number(each.fruitlet) not in (None, parse_fruit_number(number)):
-            changed.add(each.tag_id)
-        fruitlets.append(replace(each, fruitlet=number))
-    note = (
-        f"The table mixes names and numbers at these tags: {', '.join(map(str, sorted(changed)))}."
-        " Their fruitlets are numbered by their order instead."
-    )
-    return replace(calipers, fruitlets=tuple(fruitlets)), note if changed else ""
 
 
 def explain_withheld_forecasts(clusters: int) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Clusters whose detections have the names of a caliper table, and their sizes by name."""
+"""Clusters whose detections have their fruit's name, and their sizes by name."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -7,19 +7,25 @@ from datetime import date
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import ScanInput, combine_views
 from fieldcam.types import BlockRecord, Detection, DetectionRef, FruitletRecord, Presence, Sighting
+from fieldcam.types.checked_lists import UNTOUCHED
+from fieldcam.workflows.evaluation.calipers import get_sightings
+from fieldcam.workflows.evaluation.pairing import pair_sizes
+from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class NamedCluster:
-    """A cluster whose detections are labeled with the caliper table's fruit names."""
+    """A cluster whose detections are labeled with the names of their fruit."""
 
     tag_id: int
     visits: tuple[ScanInput, ...]
     names: Mapping[DetectionRef, str]
-    """Labels from a person or the simulator.
+    """The numbers on the app's lists, or labels from the simulator.
 
     In a labeled capture, an unlabeled detection is none of the named fruit.
     """
+    unconfirmed: frozenset[date] = frozenset()
+    """The days whose names nobody has confirmed, so that no match is scored against them."""
 
     @property
     def unnamed(self) -> int:
@@ -40,24 +46,48 @@ class NamedCluster:
 
 
 def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
-    """Yield a block's clusters, with the numbers that the operator confirmed as the truth.
+    """Yield a block's photographed clusters, with the numbers on their lists as names.
 
-    The tracker gets no matches and no sizes by hand, because it is what is being judged.
+    The scans have no stored list, because it would tell the tracker what is being judged.
     """
     for tag_id in season.clusters:
         scans = [scan for scan in season.load_scans(tag_id) if scan.is_ready and scan.views]
-        rows = (
-            each
-            for listed in season.load_lists(tag_id).by_day.values()
-            for each in listed.fruitlets
-        )
-        names = {ref: str(each.number) for each in rows if each.entry_number for ref in each.refs}
-        if scans:
-            unaided = []
-            for scan in scans:
-                answers = tuple(entry for entry in scan.entries if entry.answer)
-                unaided.append(replace(scan, entries=answers))
-            yield NamedCluster(tag_id, tuple(unaided), names)
+        if not scans:
+            continue
+        lists = season.load_lists(tag_id).by_day
+        names = {}
+        for listed in lists.values():
+            names.update({ref: str(row.number) for row in listed.fruitlets for ref in row.refs})
+        confirmed = {day for day, listed in lists.items() if listed.is_confirmed}
+        visits = tuple(replace(scan, checked=UNTOUCHED) for scan in scans)
+        yield NamedCluster(tag_id, visits, names, frozenset(scan.day for scan in scans) - confirmed)
+
+
+def name_by_size(season: StoredSeason, calipers: BlockRecord) -> BlockRecord:
+    """Return a caliper table under the numbers of the rows that its sizes are paired with.
+
+    The pairs are those of `fieldcam evaluate`, because the table's numbers are not the app's. A
+    fruit that has no size on a day keeps its last partner. Any other gets a name that no row has.
+    """
+    scans = []
+    for tag_id in season.clusters:
+        for day, listed in season.load_lists(tag_id).by_day.items():
+            if listed.used:
+                scans.append(TrialScan(tag_id, day, listed, get_sightings(calipers, tag_id, day)))
+    pairs = pair_sizes(scans, calipers.table.is_numbered)
+    rows = {(pair.scan.tag_id, pair.name, pair.scan.day): str(pair.row) for pair in pairs}
+
+    sightings: dict[tuple[int, str], dict[date, Sighting]] = {}
+    for fruit in calipers.fruitlets:
+        name = unpaired = f"{fruit.fruitlet} in the table"
+        for day, sighting in sorted(fruit.sightings.items()):
+            if sighting.diameter_mm is not None:
+                name = rows.get((fruit.tag_id, fruit.fruitlet, day), unpaired)
+            by_day = sightings.setdefault((fruit.tag_id, name), {})
+            if sighting.diameter_mm is not None or day not in by_day:
+                by_day[day] = sighting
+    fruitlets = (FruitletRecord(*key, by_day) for key, by_day in sightings.items())
+    return replace(calipers, fruitlets=tuple(fruitlets))
 
 
 def get_caliper_fruit(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletRecord]:
@@ -68,7 +98,7 @@ def get_caliper_fruit(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletR
 def build_ground_truth_records(
     cluster: NamedCluster, calipers: Mapping[str, FruitletRecord]
 ) -> tuple[FruitletRecord, ...]:
-    """Build a cluster's camera records, matching fruitlets by their hand-assigned names.
+    """Build a cluster's camera records, matching fruitlets by their names.
 
     Each visit uses the weighted mean of its views. A fruit that no capture shows is fallen if the
     calipers say so, and otherwise not seen.

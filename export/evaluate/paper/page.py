@@ -30,8 +30,7 @@ from fieldcam.workflows.evaluation.plots import format_day, plot_bland_altman
 
 NO_VALUE = "\N{EN DASH}"
 SIZE_METHOD = (
-    "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
-    " never by size. If several photos from one day size a fruit, their mean is used, weighted"
+    "If several photos from one day size a fruit, their mean is used, weighted"
     " by the inverse of each size's variance. A size that disagrees with most of the others is left"
     " out. If a size has no standard deviation, the plain mean of all is used.",
     f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
@@ -60,7 +59,7 @@ METHOD = (
     "Matching is scored between consecutive visits, for fruitlets that were sized on both."
     " Precision is the percentage of matches that are correct. Recall is the percentage of"
     " possible matches that were found.",
-    "Matching by name (the paper's known association) takes dropped fruit from the caliper"
+    "Matching by the lists (the paper's known association) takes dropped fruit from the caliper"
     " table. Automatic matching (the paper's end-to-end method) uses only the photos.",
     "AAPD is the absolute difference between the camera's and the calipers' drop"
     " rates, in percentage points.",
@@ -174,7 +173,7 @@ def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
         affix = f", {each.name}" if len(found.result_sets) > 1 else ""
         known = aapd(each.known_persist_pct, found.persist_pct)
         yield [
-            f"matched by name{affix}",
+            f"matched by the lists{affix}",
             *_format_set_and_drop(each.known_persist_pct),
             _format_number(known, 1),
             "",
@@ -294,7 +293,7 @@ def list_unmatched(pairs: Sequence[SizePair], unnamed: int, block: str = "") -> 
     """
     sides = (
         (
-            "measured with calipers but not named in any photo from that day",
+            "measured with calipers but without a partner in that day's photos",
             only_by_calipers(pairs),
         ),
         (

@@ -71,7 +71,7 @@ class SizingScore:
 def pair_sizes(
     camera: Iterable[FruitletRecord], calipers: Iterable[FruitletRecord]
 ) -> tuple[SizePair, ...]:
-    """Pair sizes by tag, name and day (never by size), and mark the outliers.
+    """Pair sizes by tag, name and day, and mark the outliers.
 
     The result includes every fruit with a size from either source, sorted by day, tag and name.
     """

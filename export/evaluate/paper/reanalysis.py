@@ -34,7 +34,7 @@ def reanalyze_clusters(
                     if name and (found := find_detection(again.fruitlets, each.center_px)):
                         names[DetectionRef(view.id, found.id)] = name
             visits.append(replace(visit, views=tuple(views)))
-        yield NamedCluster(cluster.tag_id, tuple(visits), names)
+        yield replace(cluster, visits=tuple(visits), names=names)
 
 
 def _reanalyze(

@@ -101,10 +101,11 @@ def score_association(cluster: NamedCluster, tracks: Sequence[Track]) -> Associa
     """Score the matches between each pair of consecutive visits.
 
     A match is correct if both fruitlets have the same name. It is not scored if neither has a name,
-    or if a visit's captures have no names at all.
+    or if a visit has no names or only unconfirmed ones.
     """
     days = [visit.day for visit in cluster.visits]
-    scores = [_score_days(cluster, tracks, one, other) for one, other in pairwise(days)]
+    confirmed = filter(cluster.unconfirmed.isdisjoint, pairwise(days))
+    scores = [_score_days(cluster, tracks, one, other) for one, other in confirmed]
     return sum(scores, NO_MATCHES)
 
 

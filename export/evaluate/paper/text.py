@@ -72,7 +72,7 @@ def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
         ("matched by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
         ("calipers", *_format_percentages(found.persist_pct), "", "", ""),
         (
-            "names",
+            "the lists",
             *_format_percentages(known_pct),
             format_optional(aapd(known_pct, truth_pct), ".1f"),
             "",
@@ -122,6 +122,6 @@ def format_unmatched(pairs: Sequence[SizePair], unnamed: int) -> Iterator[str]:
     """Yield the counts of sizes that only one instrument measured, and of unnamed outlines."""
     by_calipers = format_count(len(only_by_calipers(pairs)), "size")
     by_camera = format_count(len(only_by_camera(pairs)), "size")
-    yield f"Measured by caliper but not named in any photo from that day: {by_calipers}."
+    yield f"Measured by caliper but without a partner in that day's photos: {by_calipers}."
     yield f"Measured by camera but not by caliper: {by_camera}."
     yield f"The photos show {format_count(unnamed, 'outline')} without a name."
