@@ -22,6 +22,7 @@ from fieldcam.types.checked_lists import (
     CheckedList,
     CheckedRow,
     Confirmation,
+    Match,
     MissingRow,
     Outline,
     Pixels,
@@ -61,8 +62,7 @@ class EditableList:
         checked = self._add_row(self._snapshot(), self._locate(refs))
         scan = self.scan.with_list(checked)
         reconstruction, rows = locate_rows(fuse_views(scan.views), scan)
-        entered = {row.number for row in self.listed.fruitlets if row.entry_number is not None}
-        stated = {landmark for landmark, row in rows.items() if row.number in entered}
+        stated = {landmark for landmark, row in rows.items() if row.match is not None}
         reconstruction = dataclasses.replace(reconstruction, stated=reconstruction.stated | stated)
 
         kept = [landmark for landmark in rows if landmark in reconstruction.candidates]
@@ -117,21 +117,34 @@ class EditableList:
         return edited, edited.listed.numbers.get(ref)
 
     def exclude(self, row: ListedFruitlet) -> Self:
-        """Take a row off the list, with its caliper entry. An earlier fruitlet is then missing."""
+        """Take a row off the list. An earlier fruitlet is then missing."""
         checked = self._snapshot()
         rows = tuple(other for other in checked.rows if other.number != row.number)
-        checked = replace(checked, rows=rows, removed=checked.removed + self._locate(row.refs))
-        entries = tuple(entry for entry in self.scan.entries if entry.number != row.entry_number)
-        return self._store(checked, dataclasses.replace(self.scan, entries=entries))
+        removed = checked.removed + self._locate(row.refs)
+        return self._store(replace(checked, rows=rows, removed=removed))
 
-    def join(self, kept: int, merged: int) -> Self:
-        """Make one row of two that show the same fruit, given their numbers."""
+    def match(self, row: ListedFruitlet, earlier: ListedFruitlet | None) -> Self:
+        """Say which earlier fruitlet a photographed row is or, for None, that it is new.
+
+        Whatever else the list said about the earlier fruitlet is taken back.
+        """
+        if earlier is not None:
+            match = Match(earlier.number, self._locate(earlier.earlier_refs))
+            number = earlier.number
+        else:
+            match = Match()
+            number = row.number if row.before is None else self.listed.next_number
         checked = self._snapshot()
-        rows = {row.number: row for row in checked.rows}
-        other = rows.pop(merged)
-        pixels = rows[kept].pixels + other.pixels
-        rows[kept] = CheckedRow(kept, pixels, rows[kept].outline or other.outline, is_added=True)
-        return self._store(replace(checked, rows=tuple(rows.values())))
+        rows = []
+        for other in checked.rows:
+            if other.number == row.number:
+                rows.append(replace(other, number=number, match=match))
+            elif other.number != number:
+                rows.append(other)
+            elif other.pixels:
+                rows.append(replace(other, number=row.number, match=None))
+        missing = tuple(fallen for fallen in checked.missing if fallen.number != number)
+        return self._store(replace(checked, rows=tuple(rows), missing=missing))
 
     def add_hidden(self, missing: ListedFruitlet | None) -> Self:
         """Say that a missing fruitlet is on the tree or, for None, that one more is."""
@@ -165,9 +178,8 @@ class EditableList:
             checked = replace(checked, counted=present)
         if Disagreement.GAINED_FRUIT in self.listed.disagreements:
             checked = replace(checked, accepted_gain=self._count_new_rows())
-        confirmation = Confirmation(
-            present, checked.counted == present or self.scan.checked.is_bare
-        )
+        is_complete = checked.counted == present or self.scan.checked.is_bare
+        confirmation = Confirmation.COMPLETE if is_complete else Confirmation.MEMBERS
         checked = replace(checked, confirmation=confirmation, missing=tuple(missing))
         return self._store(checked, dataclasses.replace(self.scan, is_ready=True))
 
@@ -176,7 +188,8 @@ class EditableList:
         checked = replace(
             self._snapshot(), rows=(), missing=(), is_other_cluster=False, accepted_gain=None
         )
-        return self._store(replace(checked, confirmation=Confirmation(0, is_bare)))
+        confirmation = Confirmation.COMPLETE if is_bare else Confirmation.MEMBERS
+        return self._store(replace(checked, confirmation=confirmation))
 
     def reopen(self) -> Self:
         """Take back the confirmation, and any answer about which cluster this is."""
@@ -195,7 +208,7 @@ class EditableList:
     def mark_other_cluster(self) -> Self:
         """Say that the list is not of the tag's cluster, which makes its scan unknown."""
         checked = replace(self._snapshot(), missing=(), counted=None)
-        rows = tuple(replace(row, is_added=False) for row in checked.rows)
+        rows = tuple(replace(row, is_added=False, match=None) for row in checked.rows)
         return self._store(replace(checked, rows=rows, same_cluster=(), is_other_cluster=True))
 
     def _count_new_rows(self) -> int:
@@ -206,7 +219,7 @@ class EditableList:
         )
 
     def _snapshot(self) -> CheckedList:
-        """Return the list as it is shown, unconfirmed, without rows that only calipers give."""
+        """Return the list as it is shown, but unconfirmed."""
         scan = self.scan
         _, stored = locate_rows(fuse_views(scan.views), scan)
         by_refs = {landmark.refs: row for landmark, row in stored.items()}

@@ -79,15 +79,12 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     reconstruction = tracking.reconstructions.get(day) or Reconstruction()
     position_estimates = tracking.position_estimates.get(day, {})
     found_as = _pair_lost_with_new(tracking, known_days)
-    numbers = {ref: track.number for track in tracking.tracks for ref in track.refs}
     rows = []
     for track in tracking.tracks:
         if min(track.visits) > day:
             continue  # This fruitlet first appears on a later visit.
         position = position_estimates.get(track.number)
         row = _list_fruitlet(track, scan, dict(_predict_outlines(position, reconstruction)))
-        if day in track.visits and (lookalike := track.visits[day].may_be) is not None:
-            row = replace(row, may_be=numbers[lookalike])
         place_mm = _locate_in_last_view(position.center_mm if position else None, reconstruction)
         rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
 
@@ -217,8 +214,8 @@ def _pair_lost_with_new(tracking: Tracking, days: Container[date]) -> dict[int, 
     """Map the number of each lost fruitlet to that of a fruitlet that was new on the same day.
 
     The two may be one fruitlet, and counting both would inflate the crop load. Only the scans of
-    `days` give pairs. There is no pair if the operator answered for the lost fruitlet or entered
-    the new one's number.
+    `days` give pairs. There is no pair if the operator answered for the lost fruitlet, or said
+    that the other is new.
     """
     lost_by_day: dict[date, list[int]] = {}
     for track in tracking.tracks:
@@ -228,8 +225,8 @@ def _pair_lost_with_new(tracking: Tracking, days: Container[date]) -> dict[int, 
     for track in tracking.tracks:
         first_day = min(track.visits)
         first_visit = track.visits[first_day]
-        is_unnamed = bool(first_visit.refs) and first_visit.entry_number is None
-        if first_day in days and is_unnamed and lost_by_day.get(first_day):
+        may_be_lost_one = bool(first_visit.refs) and not first_visit.is_matched
+        if first_day in days and may_be_lost_one and lost_by_day.get(first_day):
             lost_number = lost_by_day[first_day].pop(0)
             pairs[lost_number] = track.number
     return pairs
@@ -289,7 +286,6 @@ def _list_fruitlet(
         entry_number=today.entry_number,
         is_fall_stated=today.is_fall_stated,
         source=source,
-        camera_mm=today.camera_mm,
         confidence=today.sighting.confidence,
         expected=() if had_fallen and not showing else tuple(expected),
         is_circled=today.sighting.is_circled,

@@ -5,15 +5,15 @@ therefore never changes the matches on an earlier one. A scan extends the tracks
 is known, so a failed or ambiguous one is no reference for the next.
 
 The tracker proposes the members of a list that nobody has touched. Of a stored list, it only links
-the rows, and reports what disagrees with them. A person's entry decides its own row's link, and
-geometry decides the others. A number is a label, which a track gets on its first visit.
+the rows, and reports what disagrees with them. A person's match decides its own row's link, and
+geometry decides the others. A caliper sheet's entries name their own fruitlets. A number is a
+label, which a track gets on its first visit.
 """
 
-import math
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from itertools import count, product
+from itertools import count
 from typing import Self
 
 import numpy as np
@@ -35,8 +35,8 @@ from fieldcam.tracking.outcomes import decide_outcome
 from fieldcam.tracking.reconstruction import Landmark, Reconstruction, locate_rows
 from fieldcam.tracking.tracks import (
     Association,
-    RowEntry,
     ScanInput,
+    SheetEntry,
     SizeRule,
     Track,
     TrackedVisit,
@@ -54,10 +54,8 @@ SWAP_SCORE = 1e-6
 """The two partners that a person's match leaves over are paired, if neither has a better one."""
 MAX_RELATIVE_SD = 0.2
 """A camera's size with a larger standard deviation, relative to itself, is not reported."""
-SIZE_RANK_CONFIDENCE = 0.5
-"""The confidence of a match by size rank alone, which makes it an uncertain match."""
-SAME_SIZE_FRACTION = 0.2
-"""A new landmark may be a fruitlet that was sized by hand if the two sizes differ by less."""
+GUESS_CONFIDENCE = 0.5
+"""The confidence of a match by size rank or by an equal number, which makes it uncertain."""
 INLIERS_PER_OUTLIER = 4
 """This many views that agree outweigh one that shows the tag beside other fruit."""
 CLEAR_MATCH_PROBABILITY = 0.999
@@ -106,7 +104,7 @@ def track_fruitlets(
         outcomes = dict.fromkeys(by_day, ScanOutcome.MEASURED)
         return Tracking(by_day, tuple(tracks), outcomes=outcomes)
 
-    tracker = _Tracker(rule, _list_reserved_numbers(scans))
+    tracker = _Tracker(rule)
     outcomes = {}
     ambiguities: dict[date, Ambiguity | None] = {}
     disagreements = {}
@@ -152,15 +150,6 @@ def track_fruitlets(
     )
 
 
-def _list_reserved_numbers(scans: Iterable[ScanInput]) -> frozenset[int]:
-    """Return the numbers of the added fruitlets that no photo shows, which have no other name."""
-    numbers: set[int | None] = set()
-    for scan in scans:
-        numbers.update(entry.number for entry in scan.entries if entry.is_new and not entry.pixels)
-        numbers.update(row.number for row in scan.checked.rows if not (row.pixels or row.earlier))
-    return frozenset(filter(None, numbers))
-
-
 def _settle_first_visit(ambiguous: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":
     """Join a cluster's first measured scan to an earlier one that clearly shows the same fruit.
 
@@ -196,17 +185,15 @@ def _has_mixed_views(scan: ScanInput, reconstruction: Reconstruction) -> bool:
 
 
 def _add_other_days(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> list[Track]:
-    """Complete a baseline's tracks with the caliper sheets, the answers and the absences."""
+    """Complete a baseline's tracks with the caliper sheets and the absences."""
     by_number = {track.number: dict(track.visits) for track in tracks}
     numbers = {ref: track.number for track in tracks for ref in track.refs}
     views = [view for scan in scans for view in scan.views]
     for scan in scans:
         for entry in scan.entries:
-            named = [numbers[ref] for ref in find_refs(views, entry.pixels) if ref in numbers]
+            named = [numbers[ref] for ref in find_refs(views, entry.earlier) if ref in numbers]
             number = named[-1] if named else entry.number
-            if scan.is_sheet or (entry.answer and number in by_number):
-                visits = by_number.setdefault(number, {})
-                visits[scan.day] = visits.get(scan.day, _NOT_SEEN).with_entry(entry)
+            by_number.setdefault(number, {})[scan.day] = TrackedVisit.from_entry(entry)
     completed = []
     for number, visits in sorted(by_number.items()):
         days = [scan.day for scan in scans if scan.day >= min(visits)]
@@ -233,10 +220,8 @@ class _ActiveTrack:
 
     The visits do not add up, because the same tag and neighbors would mislead each of them.
     """
-    added_as: int | None = None
-    """Its number on the list to which a person added it, where it may have had no other name."""
-    is_pinned: bool = False
-    """Whether a person has entered something under its number, which then never changes."""
+    entered_as: int | None = None
+    """The number under which a person last listed it without a photo: as hidden, or on a sheet."""
     is_ruled_out: bool = False
     """Whether the last complete list lacked it, and nobody has accepted it since."""
 
@@ -255,6 +240,20 @@ class _ActiveTrack:
             if day < today:
                 return visit.is_present
         return False
+
+    def estimate_number_confidence(self) -> float:
+        """Return the probability that a caliper entry which gives only its number means this fruit.
+
+        A sheet's number is written on the fruit, so it is as sure as the matches since that sheet.
+        A number that only the camera has given is not.
+        """
+        confidence = 1.0
+        for visit in reversed(self.visits.values()):
+            if visit.entry_number is not None:
+                return confidence
+            if visit.refs:
+                confidence = min(confidence, visit.sighting.confidence)
+        return 1.0 if self.position is None else GUESS_CONFIDENCE
 
     def find_last_size(self, today: date) -> tuple[date, Sighting]:
         """Return the day and the sighting of the fruitlet's latest size.
@@ -290,13 +289,10 @@ class _Statements:
 
     rows: dict[Landmark, CheckedRow]
     """The photographed members of a stored list."""
-    entries: dict[Landmark, RowEntry] = field(default_factory=dict)
-    other_entries: dict[_ActiveTrack, RowEntry] = field(default_factory=dict)
-    """The entries about fruitlets that the person did not have in these views."""
-    untied: list[RowEntry] = field(default_factory=list)
-    """The entries that name a photographed fruitlet only by its number."""
     links: dict[Landmark, _ActiveTrack | None] = field(default_factory=dict)
     """The matches that geometry does not decide. None stands for a new fruitlet."""
+    matched: set[Landmark] = field(default_factory=set)
+    """Those of the `links` that a person made, and which are therefore certain."""
     hidden: list[_ActiveTrack] = field(default_factory=list)
     absences: dict[_ActiveTrack, Absence] = field(default_factory=dict)
 
@@ -306,7 +302,6 @@ class _Tracker:
     """The mutable state of tracking one cluster, which is extended by one scan at a time."""
 
     rule: SizeRule
-    reserved_numbers: frozenset[int]
     last_number: int = 0
     """The highest `CheckedList.last_number` so far."""
     tracks: list[_ActiveTrack] = field(default_factory=list)
@@ -335,7 +330,7 @@ class _Tracker:
     def used_numbers(self) -> set[int]:
         """The numbers that no new track gets, unless it had one of them on a stored list."""
         numbers = {track.number for track in self.tracks}
-        return numbers.union(self.reserved_numbers, range(1, self.last_number + 1))
+        return numbers.union(range(1, self.last_number + 1))
 
     def list_refs(self, day: date) -> set[DetectionRef]:
         """Return the detections that are on the list of a scan, which must be the latest."""
@@ -362,17 +357,13 @@ class _Tracker:
         self.scan = scan
         self.disagreements = {scan.disagreement}
         self.last_number = max(self.last_number, scan.checked.last_number)
-        statements = _Statements(rows)
-        self._locate_unseen_rows(statements)
-        self._locate_entries(statements)
-
-        fits = self._add_views(statements) if self.reconstruction.poses else True
-        for entry in statements.untied:
-            named = self._get_track(entry.number) or self._start_track(entry.number)
-            statements.other_entries[named] = entry
+        statements = self._locate_statements(rows)
+        fits = True
+        if self.reconstruction.poses:
+            fits = self._add_views(statements)
+        else:
+            self._add_sheet()
         self._add_unseen_rows(statements)
-        for track, entry in statements.other_entries.items():
-            self._apply_entry(track, entry)
         self._apply_absences(statements, fits)
         self.ambiguity = self._find_ambiguity(fits)
         self._check_gain()
@@ -385,25 +376,26 @@ class _Tracker:
 
     # Finding what the statements are about.
 
-    def _find_track(self, number: int | None, pixels: Pixels) -> _ActiveTrack | None:
-        """Return the track of a row that was shown, by its earlier detections if any remain.
-
-        Its number alone identifies only a fruitlet that no photo has shown.
-        """
+    def _find_shown_track(self, earlier: Pixels) -> _ActiveTrack | None:
+        """Return the track that has the latest of some earlier detections, if any remain."""
         views = (view for scan, _ in self.history for view in scan.views)
         owners = {ref: track for track in self.tracks for ref in track.refs}
-        for ref in reversed(find_refs(views, pixels)):
-            if ref in owners:
-                return owners[ref]
+        refs = reversed(find_refs(views, earlier))
+        return next((owners[ref] for ref in refs if ref in owners), None)
+
+    def _find_entered_track(self, number: int | None) -> _ActiveTrack | None:
+        return next((track for track in self.tracks if track.entered_as == number), None)
+
+    def _find_track(self, number: int | None, earlier: Pixels) -> _ActiveTrack | None:
+        """Return the track of an earlier fruitlet that a stored list names.
+
+        A number alone identifies only a fruitlet that no photo had shown.
+        """
+        track = self._find_shown_track(earlier) if earlier else self._find_entered_track(number)
+        if track is not None:
+            return track
         track = self._get_track(number)
         return track if track is not None and track.position is None else None
-
-    def _find_unseen_track(self, number: int | None, earlier: Pixels) -> _ActiveTrack | None:
-        """Return the track of a hidden or missing row, even if a photo has shown it since."""
-        track = self._find_track(number, earlier)
-        if track is None and not earlier:
-            return next((added for added in self.tracks if added.added_as == number), None)
-        return track
 
     def _get_track(self, number: int | None) -> _ActiveTrack | None:
         return next((track for track in self.tracks if track.number == number), None)
@@ -416,50 +408,59 @@ class _Tracker:
         self.tracks.append(_ActiveTrack(number, is_ruled_out=self.has_complete_list))
         return self.tracks[-1]
 
-    def _locate_unseen_rows(self, statements: _Statements) -> None:
-        """Find the tracks that a stored list calls hidden or missing."""
-        checked = self.scan.checked
-        for row in checked.rows:
-            if not row.pixels:
-                track = self._find_unseen_track(row.number, row.earlier)
-                if track is None or track in statements.hidden:
-                    track = self._start_track(row.number)
-                    track.added_as = row.number
-                statements.hidden.append(track)
-        for missing in checked.missing:
-            if (track := self._find_unseen_track(missing.number, missing.earlier)) is not None:
-                statements.absences[track] = missing.absence
-
-    def _locate_entries(self, statements: _Statements) -> None:
-        """Find the landmark or the track of each entry. A size without either gets its own row."""
-        scan = self.scan
-        earlier_views = {view.id for earlier, _ in self.history for view in earlier.views}
-        for entry in scan.entries:
-            landmark = self.reconstruction.find_landmark(set(find_refs(scan.views, entry.pixels)))
-            track = self._find_track(entry.number, entry.pixels)
-            if entry.is_new and track is not None and track.visits:
-                track = None
-            if landmark is not None:
-                other_mm = statements.entries.get(landmark, entry).diameter_mm
-                if other_mm not in (None, entry.diameter_mm) and scan.checked.confirmation is None:
-                    self.disagreements.add(Disagreement.CALIPERS)  # Two crews measured one fruit.
-                statements.entries[landmark] = entry
-                if entry.is_new or (track is not None and track not in statements.links.values()):
-                    statements.links[landmark] = track
+    def _locate_statements(self, rows: dict[Landmark, CheckedRow]) -> _Statements:
+        """Find the tracks that a stored list matches with `rows`, or calls hidden or missing."""
+        statements = _Statements(rows)
+        for landmark, row in rows.items():
+            if row.match is None:
                 continue
-            if track is None and not entry.is_new:
-                if (entry.pixels or entry.known_views) and scan.checked.confirmation is None:
-                    self.disagreements.add(Disagreement.CALIPERS)
-                if not entry.pixels and (entry.known_views or self._get_track(entry.number)):
-                    statements.untied.append(entry)
-                    continue
-                was_unseen = entry.known_views and earlier_views.issuperset(dict(entry.pixels))
-                if scan.views and self._get_track(entry.number) and not was_unseen:
-                    continue  # An equal number does not prove that it is the same fruit.
-            if track is None and (entry.diameter_mm or scan.is_sheet):
+            is_new = row.match.number is None
+            track = None if is_new else self._find_track(row.match.number, row.match.earlier)
+            if is_new or (track is not None and track not in statements.links.values()):
+                statements.links[landmark] = track
+                statements.matched.add(landmark)
+        for row in self.scan.checked.rows:
+            if not row.pixels:
+                track = self._find_track(row.number, row.earlier)
+                if (
+                    track is None
+                    or track in statements.hidden
+                    or track in statements.links.values()
+                ):
+                    track = self._start_track(row.number)
+                    track.entered_as = row.number
+                statements.hidden.append(track)
+        for missing in self.scan.checked.missing:
+            if (track := self._find_track(missing.number, missing.earlier)) is not None:
+                statements.absences[track] = missing.absence
+        return statements
+
+    # Adding a caliper sheet.
+
+    def _add_sheet(self) -> None:
+        """Give each entry to the fruitlet that its photo showed, or else to that of its number."""
+        others = []
+        for entry in self.scan.entries:
+            if (track := self._find_shown_track(entry.earlier)) is None:
+                others.append(entry)
+            else:
+                self._record_entry(track, entry, 1.0)
+        for entry in others:
+            track = self._find_entered_track(entry.number) or self._get_track(entry.number)
+            if track is None or self.scan.day in track.visits:
+                if entry.answer is not None and not self.scan.is_sheet:
+                    continue  # One answer about an unknown fruitlet must not make the cluster bare.
                 track = self._start_track(entry.number)
-            if track is not None:
-                statements.other_entries[track] = entry
+            confidence = track.estimate_number_confidence()
+            if entry.earlier or confidence < MIN_MATCH_CONFIDENCE:
+                self.disagreements.add(Disagreement.CALIPERS)
+            self._record_entry(track, entry, confidence)
+
+    def _record_entry(self, track: _ActiveTrack, entry: SheetEntry, confidence: float) -> None:
+        if (namesake := self._find_entered_track(entry.number)) is not None:
+            namesake.entered_as = None
+        track.entered_as = entry.number
+        track.visits[self.scan.day] = TrackedVisit.from_entry(entry, confidence)
 
     # Matching the views.
 
@@ -473,29 +474,21 @@ class _Tracker:
         by_views = self.reconstruction
         if scan.is_touched:
             self._fill_hidden_rows(statements)
-            members = frozenset({*statements.rows, *statements.entries})
+            members = frozenset(statements.rows)
             self.reconstruction = replace(by_views, stated=members, has_only_stated=True)
         # An edit alone does not say which cluster this is, so until a person has confirmed the
         # list or its link to the last visit, the views decide which landmarks can be matched.
         is_identified = scan.checked.confirmation is not None or self._is_called_same(statements)
         membership = (self.reconstruction if is_identified else by_views).membership
-        membership = membership | dict.fromkeys(statements.entries, 1.0)
+        membership = membership | dict.fromkeys(statements.matched, 1.0)
         matched, fits = self._match_tracks(statements, membership)
 
         reconstruction = self.reconstruction
         cluster = reconstruction.expand_target(matched) if matched else reconstruction.target
-        if not statements.entries.keys() <= set(cluster):
-            cluster = reconstruction.expand_target([*matched, *statements.entries])
-        if not fits and any(entry.answer is Answer.FALLEN for entry in scan.entries):
-            # That answer is about the earlier fruitlets. If all of them fell, the cluster is bare,
-            # so fruit that may be a neighbor's is listed only if a person has referred to it.
-            cluster = list(statements.rows | statements.entries)
         new = [landmark for landmark in cluster if landmark not in matched]
         new.sort(key=self._get_numbering_order)
-        matched |= self._place_new_landmarks(new, statements, membership)
+        self._place_new_landmarks(new, statements, membership)
 
-        for landmark, entry in statements.entries.items():
-            self._apply_entry(matched[landmark], entry)
         for track in self.tracks:
             if track.position is not None:
                 track.positions[scan.day] = track.position
@@ -526,7 +519,7 @@ class _Tracker:
         for track in list(statements.hidden):
             wanted = track if track.position else None
             fitting = [landmark for landmark in candidates if likely.get(landmark) is wanted]
-            if len(fitting) == 1 and (wanted or track not in statements.other_entries):
+            if len(fitting) == 1:
                 statements.rows[fitting[0]] = CheckedRow(track.number)
                 statements.links[fitting[0]] = track
                 statements.hidden.remove(track)
@@ -595,8 +588,7 @@ class _Tracker:
             track.membership = max(track.membership, membership[landmark])
             confidence = same_cluster * min(float(probabilities[matches[row]]), 1.0)
             confidence *= track.membership
-            is_stated = landmark in statements.entries and landmark in statements.links
-            self._record_landmark(track, landmark, 1.0 if is_stated else confidence)
+            self._record_landmark(track, landmark, confidence, landmark in statements.matched)
         return {landmarks[column]: tracks[row] for row, column in matches.items()}, fits
 
     def _assign(
@@ -645,56 +637,39 @@ class _Tracker:
 
     def _place_new_landmarks(
         self, new: Sequence[Landmark], statements: _Statements, membership: Mapping[Landmark, float]
-    ) -> dict[Landmark, _ActiveTrack]:
+    ) -> None:
         """Assign each unmatched landmark to a track that has no position yet, or to a new track.
 
-        A track that no view has shown comes from calipers, or was called hidden. It is paired with
-        a landmark by its size on today's whole caliper sheet, or else by size rank. A size that
-        would replace the camera's is never paired by size alone: the operator is asked instead.
+        A track that no view has shown comes from calipers, or was called hidden. Unless a person
+        has matched it, it is paired with a landmark by size rank, which is only a guess.
         """
-        day = self.scan.day
         taken = {*statements.links.values(), *statements.hidden, *statements.absences}
-        unplaced = [track for track in self.tracks if not (track.position or track in taken)]
-        sizes = {
-            track: entry
-            for track, entry in statements.other_entries.items()
-            if track in unplaced and entry.diameter_mm
-        }
-        free = [
-            landmark for landmark in new if landmark not in statements.links | statements.entries
+        unplaced = [
+            track
+            for track in self.tracks
+            if not (track.position or track.fall_probability or track in taken)
         ]
-        added = [landmark for landmark, row in statements.rows.items() if row.is_added]
-        sheet = {track: entry for track, entry in sizes.items() if not entry.overrides_camera}
-        pairs = _pair_with_sheet(free, sheet)
-        free = [landmark for landmark in free if landmark not in pairs]
-        unpaired = {track: entry for track, entry in sizes.items() if track not in pairs.values()}
-        if self.scan.checked.confirmation is None:
-            for landmark, track in _pair_by_size(free, unpaired, SAME_SIZE_FRACTION, added).items():
-                track.visits[day] = replace(_NOT_SEEN, may_be=landmark.refs[0])
-                free.remove(landmark)
-        unsized = [track for track in unplaced if not (track in sizes or track.fall_probability)]
-        pairs.update(zip(free, _sort_largest_first(unsized, day), strict=False))
-
+        free = [landmark for landmark in new if landmark not in statements.links]
+        guesses = dict(zip(free, _sort_largest_first(unplaced, self.scan.day), strict=False))
         for landmark in new:
-            row = statements.rows.get(landmark, CheckedRow())
-            is_taken = row.number in self.reserved_numbers and not row.is_added
-            if known := statements.links.get(landmark) or pairs.get(landmark):
-                track = known
-            else:
-                track = self._start_track(None if is_taken else row.number)
-                track.added_as = row.number if row.is_added else None
-            pairs[landmark] = track
+            track = statements.links.get(landmark) or guesses.get(landmark)
+            if track is None:
+                row = statements.rows.get(landmark, CheckedRow())
+                track = self._start_track(row.number)
+                track.entered_as = row.number if row.is_added else None
             track.membership = max(track.membership, membership[landmark])
-            # Geometry did not check this link to earlier visits, so only the operator is trusted.
-            is_guess = bool(track.visits) and landmark not in statements.entries
-            self._record_landmark(track, landmark, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
-        return pairs
+            confidence = GUESS_CONFIDENCE if track.visits else 1.0
+            self._record_landmark(track, landmark, confidence, landmark in statements.matched)
 
-    def _record_landmark(self, track: _ActiveTrack, landmark: Landmark, confidence: float) -> None:
+    def _record_landmark(
+        self, track: _ActiveTrack, landmark: Landmark, confidence: float, is_matched: bool
+    ) -> None:
         """Extend a track with the landmark that shows it today, and update its position.
 
-        `confidence` is the probability that the landmark is this track's fruitlet.
+        `confidence` is the probability that the landmark is this track's fruitlet. A person's
+        match overrules it.
         """
+        confidence = 1.0 if is_matched else confidence
         sighting = combine_views(landmark.measurements, self.rule)
         is_imprecise = (sighting.sd_mm or 0) > MAX_RELATIVE_SD * (sighting.diameter_mm or 0)
         if is_imprecise and not landmark.is_manual:
@@ -705,7 +680,7 @@ class _Tracker:
         track.visits[self.scan.day] = TrackedVisit(
             replace(sighting, confidence=confidence, is_circled=landmark.is_circled),
             landmark.refs,
-            camera_mm=sighting.diameter_mm,
+            is_matched=is_matched,
         )
         track.position = PositionEstimate(
             landmark.center_mm, landmark.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
@@ -770,15 +745,6 @@ class _Tracker:
         for track in self.tracks:
             track.visits.setdefault(day, _NOT_SEEN)
 
-    def _apply_entry(self, track: _ActiveTrack, entry: RowEntry) -> None:
-        """Give a track an entry's value, and its number unless an earlier entry forbids that."""
-        other = self._get_track(entry.number) or track
-        if not (track.is_pinned or other.is_pinned):
-            other.number = track.number
-            track.number = entry.number
-        track.is_pinned = True
-        track.visits[self.scan.day] = track.visits[self.scan.day].with_entry(entry)
-
     def _apply_absences(self, statements: _Statements, fits: bool) -> None:
         """Apply the stated falls. A confirmed list has no fall that it did not show."""
         scan = self.scan
@@ -796,14 +762,8 @@ class _Tracker:
             elif confirmation is not None and absence is not Absence.INFERRED_FALL:
                 track.visits[scan.day] = replace(today, fall_probability=0.0)
                 is_new = absence is None and not track.had_fallen(scan.day)
-                if is_new and fits and confirmation.present:
+                if is_new and fits and scan.checked.rows:
                     self.disagreements.add(Disagreement.NEW_ABSENCE)
-        if confirmation is None:
-            return
-        present = {track for track in self.tracks if track.visits[scan.day].is_present}
-        returned = present & statements.absences.keys() & statements.other_entries.keys()
-        if len(present) != confirmation.present or returned or set(statements.hidden) - present:
-            self.disagreements.add(Disagreement.CALIPERS)
 
     @property
     def _is_bare_lifted(self) -> bool:
@@ -866,51 +826,3 @@ def _sort_largest_first(tracks: Sequence[_ActiveTrack], today: date) -> list[_Ac
         return sighting.diameter_mm or 0
 
     return sorted(tracks, key=lambda track: -get_last_mm(track))
-
-
-def _pair_with_sheet(
-    landmarks: Sequence[Landmark], sheet: Mapping[_ActiveTrack, RowEntry]
-) -> dict[Landmark, _ActiveTrack]:
-    """Pair new landmarks with the tracks on a whole caliper sheet, which lists every fruitlet.
-
-    A landmark without a size is paired only if no other landmark and no other size is left.
-    """
-    sized = [landmark for landmark in landmarks if landmark.sighting.diameter_mm is not None]
-    pairs = _pair_by_size(sized, sheet, math.inf)
-    other_landmarks = [landmark for landmark in landmarks if landmark not in pairs]
-    other_tracks = [track for track in sheet if track not in pairs.values()]
-    if len(other_landmarks) == len(other_tracks) == 1:
-        pairs[other_landmarks[0]] = other_tracks[0]
-    return pairs
-
-
-def _pair_by_size(
-    landmarks: Sequence[Landmark],
-    sizes: Mapping[_ActiveTrack, RowEntry],
-    max_difference: float,
-    added: Collection[Landmark] = (),
-) -> dict[Landmark, _ActiveTrack]:
-    """Pair new landmarks one to one with fruitlets that were sized by hand, closest sizes first.
-
-    Args:
-        landmarks: The new landmarks.
-        sizes: The caliper entry of each of those fruitlets.
-        max_difference: The largest relative difference in a pair.
-        added: The landmarks that a person added, perhaps after the entry.
-    """
-    candidates = []
-    for landmark, (track, entry) in product(landmarks, sizes.items()):
-        was_in_view = any(ref.view in entry.known_views for ref in landmark.refs)
-        if was_in_view and landmark not in added:
-            continue  # The operator saw this landmark, and measured another fruitlet.
-        camera_mm = landmark.sighting.diameter_mm
-        difference = max_difference  # A landmark without a size qualifies, but only just.
-        if camera_mm and entry.diameter_mm:
-            difference = abs(camera_mm / entry.diameter_mm - 1)
-        if difference <= max_difference:
-            candidates.append((difference, landmark, track))
-    pairs: dict[Landmark, _ActiveTrack] = {}
-    for _, landmark, track in sorted(candidates, key=lambda candidate: candidate[0]):
-        if landmark not in pairs and track not in pairs.values():
-            pairs[landmark] = track
-    return pairs

@@ -28,7 +28,14 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.checked_lists import UNTOUCHED, CheckedList, Outline, PixelRef, Pixels
+from fieldcam.types.checked_lists import (
+    UNTOUCHED,
+    CheckedList,
+    Confirmation,
+    Outline,
+    PixelRef,
+    Pixels,
+)
 from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
 from fieldcam.types.pass_results import FittedView
 from fieldcam.types.results import find_detection
@@ -270,37 +277,27 @@ def is_replaced(detection: Detection, outline: Detection, is_span: bool) -> bool
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class RowEntry:
-    """What a person entered under a number: a caliper size, an answer, or only that number.
-
-    It ties the number to the row that was shown, and links that row's visits. It says nothing about
-    any other row.
-    """
+class SheetEntry:
+    """One fruitlet's line on a caliper sheet, with either its size or the reason for none."""
 
     number: int
-    pixels: Pixels = ()
-    """The row's detections up to this visit, oldest first. Without any, the number names it."""
-    is_new: bool = False
-    """Whether it is none of the fruitlets of earlier visits."""
+    earlier: Pixels = ()
+    """Its detections on the earlier visits that the sheet showed. Else the number names it."""
     diameter_mm: float | None = None
     answer: Answer | None = None
-    overrides_camera: bool = True
-    """Whether its size replaces the camera's. Otherwise, it is used only if there is none."""
-    known_views: frozenset[str] = frozenset()
-    """The IDs of the scan's views whose fruit the person had on the list."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ScanInput:
-    """One scan of a cluster as the tracker takes it: the views, and what a person stated."""
+    """One scan of a cluster as the tracker takes it: views with their list, or a caliper sheet."""
 
     day: date
     views: tuple[View, ...]
     checked: CheckedList = UNTOUCHED
-    entries: tuple[RowEntry, ...] = ()
-    """Oldest first, with one for each number."""
+    entries: tuple[SheetEntry, ...] = ()
+    """One for each number. A scan with views has none."""
     is_sheet: bool = False
-    """Whether the entries are a finished caliper sheet, which stands in for any views."""
+    """Whether the entries are a finished caliper sheet."""
     disagreement: Disagreement | None = None
     """One that only the journal knows of."""
     is_ready: bool = True
@@ -332,13 +329,12 @@ class ScanInput:
     @property
     def is_complete(self) -> bool:
         """Whether a person said that the cluster has no fruit beyond that on the list."""
-        confirmation = self.checked.confirmation
-        return self.is_bare or (confirmation is not None and confirmation.is_complete)
+        return self.is_bare or self.checked.confirmation is Confirmation.COMPLETE
 
     @property
     def source(self) -> SizeSource:
         """The instrument that measured the cluster."""
-        if self.is_sheet or (self.entries and not self.views):
+        if self.is_sheet or self.entries:
             return SizeSource.CALIPERS
         sources = {view.result.source for view in self.views}
         return SizeSource.PHONE if sources == {SizeSource.PHONE} else SizeSource.CAMERA
@@ -357,27 +353,22 @@ class TrackedVisit:
     fall_probability: float = 0.0
     """The probability that it has fallen, judging by the views alone."""
     answer: Answer | None = None
-    camera_mm: float | None = None
-    may_be: DetectionRef | None = None
-    """A detection of a new fruitlet of similar size, if this one was only sized by hand."""
+    is_matched: bool = False
+    """Whether a person said which earlier fruitlet it is, or that it is new."""
+
+    @classmethod
+    def from_entry(cls, entry: SheetEntry, confidence: float = 1.0) -> Self:
+        """Return the visit of a caliper entry, given the probability that it names this fruit."""
+        sighting = Sighting(Presence.NOT_SEEN, confidence=confidence)
+        if entry.diameter_mm is not None:
+            source = SizeSource.CALIPERS
+            sighting = Sighting(Presence.SIZED, entry.diameter_mm, confidence, source=source)
+        return cls(sighting, entry_number=entry.number, answer=entry.answer)
 
     @property
     def is_present(self) -> bool:
         """Whether the fruitlet was seen on the tree."""
         return self.sighting.is_present
-
-    def with_entry(self, entry: RowEntry) -> Self:
-        """Return the visit with a person's size or answer. No answer overrules a photo."""
-        visit = replace(self, entry_number=entry.number, answer=entry.answer)
-        if entry.diameter_mm and (entry.overrides_camera or self.camera_mm is None):
-            confidence = self.sighting.confidence
-            size = Sighting(
-                Presence.SIZED, entry.diameter_mm, confidence, None, SizeSource.CALIPERS
-            )
-            return replace(visit, sighting=size, fall_probability=0.0)
-        if entry.answer is Answer.FALLEN and not self.refs:
-            return replace(visit, sighting=Sighting(Presence.NOT_SEEN))
-        return visit
 
 
 @dataclass(frozen=True, slots=True)

@@ -47,6 +47,15 @@ class Outline(msgspec.Struct, frozen=True, omit_defaults=True):
         return sha256(msgspec.json.encode(parts)).hexdigest()[:32]
 
 
+class Match(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The fruitlet of an earlier visit that a person took a photographed one for."""
+
+    number: Number | None = None
+    """None if the person said that the fruitlet is new."""
+    earlier: Pixels = ()
+    """The earlier fruitlet's detections. Without any, its number names it."""
+
+
 class CheckedRow(msgspec.Struct, frozen=True, omit_defaults=True):
     """A fruitlet that is on the tree."""
 
@@ -59,6 +68,8 @@ class CheckedRow(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether a person put it on the list."""
     earlier: Pixels = ()
     """For a hidden fruitlet, the earlier detections of the row that a person called hidden."""
+    match: Match | None = None
+    """None leaves the match to the tracker."""
 
 
 class Absence(StrEnum):
@@ -77,13 +88,13 @@ class MissingRow(msgspec.Struct, frozen=True, omit_defaults=True):
     earlier: Pixels = ()
 
 
-class Confirmation(msgspec.Struct, frozen=True, omit_defaults=True):
+class Confirmation(StrEnum):
     """A person's statement that the listed fruit, and no other in the views, is the cluster's."""
 
-    present: Annotated[int, Meta(ge=0)]
-    """The number of fruitlets on the tree, with those that only a caliper entry lists."""
-    is_complete: bool
-    """Whether the cluster has no other fruit."""
+    MEMBERS = "members"
+    """It says nothing about fruit that no view shows."""
+    COMPLETE = "complete"
+    """The cluster has no other fruit."""
 
 
 class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -123,8 +134,7 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
     @property
     def is_bare(self) -> bool:
         """Whether a person said that the cluster has no fruit."""
-        confirmation = self.confirmation
-        return confirmation is not None and confirmation.is_complete and not confirmation.present
+        return self.confirmation is Confirmation.COMPLETE and not self.rows
 
     @property
     def outlines(self) -> list[Outline]:
@@ -133,7 +143,7 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
         return sorted(outlines, key=lambda outline: outline.detection.id)
 
     def agrees_with(self, other: "CheckedList") -> bool:
-        """Return whether two lists have the same fruit and sizes, whatever their numbers."""
+        """Return whether two lists have the same fruit, sizes and matches, under any numbers."""
         if self.is_other_cluster != other.is_other_cluster or self.is_bare != other.is_bare:
             return False
         return _count_members(self) == _count_members(other)
@@ -141,7 +151,7 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def _count_members(checked: CheckedList) -> Counter[object]:
     return Counter(
-        (frozenset(row.pixels + row.earlier), row.outline and row.outline.key)
+        (frozenset(row.pixels + row.earlier), row.outline and row.outline.key, row.match)
         for row in checked.rows
     )
 

@@ -99,7 +99,7 @@ class Disagreement(StrEnum):
     GAINED_FRUIT = "gained_fruit"
     """It has fruit that an earlier list, which was confirmed at the tree, ruled out."""
     CALIPERS = "calipers"
-    """A caliper entry cannot be tied to its fruit, or has changed a confirmed list's members."""
+    """An entry of its caliper sheet cannot be tied to the fruit of the earlier photos."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -119,7 +119,7 @@ class ListedFruitlet:
     number: int
     presence: Presence
     diameter_mm: float | None = None
-    """The size in use: by hand, or else the weighted mean of today's views."""
+    """The weighted mean of today's views, or the size of a fitted circle or on a caliper sheet."""
     sd_mm: float | None = None
     before: Presence | None = None
     """Its state on the previous visit, or None if it is new."""
@@ -142,9 +142,9 @@ class ListedFruitlet:
     confidence: float = 1.0
     """The probability that it is the fruitlet that had this number before."""
     entry_number: int | None = None
-    """The number under which a person measured or matched it today, if anyone did.
+    """The number of its entry, if the list is a caliper sheet.
 
-    It differs from `number` only if an earlier visit's entry has that number for another fruit.
+    It differs from `number` only if an earlier list has been renumbered since.
     """
     is_fall_stated: bool = False
     """Whether a person who confirmed the list said that it fell."""
@@ -153,15 +153,8 @@ class ListedFruitlet:
 
     The two count once, until the operator says what became of this one.
     """
-    may_be: int | None = None
-    """The number of a new fruitlet of similar size, if this one was only sized by hand.
-
-    Both count, until the operator removes or matches one, or confirms the list.
-    """
     source: SizeSource | None = None
     """The instrument that gave its diameter, or None if it has none."""
-    camera_mm: float | None = None
-    """The camera's diameter, even if a size by hand replaces it."""
     is_circled: bool = False
     """As in `Sighting`."""
 
@@ -287,9 +280,8 @@ class FruitletList:
             return self.is_link_in_doubt
         if self.outcome is ScanOutcome.BARE:
             return False
-        has_duplicate = any(row.may_be is not None for row in self.fruitlets)
         is_incomplete = bool(self.unsettled) or self.is_empty
-        return self.ambiguity is not None or has_duplicate or is_incomplete or self.is_changed
+        return self.ambiguity is not None or is_incomplete or self.is_changed
 
     @property
     def is_link_in_doubt(self) -> bool:

@@ -9,7 +9,6 @@ from fieldcam.season.commands import (
     captures,
     checks,
     counts,
-    fruitlets,
     navigation,
 )
 from fieldcam.season.commands.checks import Pick
@@ -17,7 +16,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Flag, Presence, ScanState
 from fieldcam.types.checked_lists import Outline
-from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from support.factories.results import made_fruitlet
 from support.outcomes import read_counted
 from support.requests import CONFIRM, Request, do, keep_hidden, on_list
@@ -154,38 +153,17 @@ def remove(case: Case) -> Checked:
 
 def match(case: Case) -> Checked:
     def check(message: str) -> bool:
-        if stated := re.match(r"Fruitlet (\d+) is now", message):
-            return case.listed.find(int(stated[1])) is None
         numbers = case.listed.numbers
-        one, other = case.row, case.other
-        if not (other.before and one.refs):
-            one, other = other, one
-        return len({numbers[ref] for ref in (*one.refs, *(other.earlier_refs or other.refs))}) == 1
+        return {numbers[ref] for ref in case.row.refs} == {case.other.number}
 
-    return do(fruitlets.match, case.pick, case.other.number), check
-
-
-def add_by_hand(case: Case) -> Checked:
-    new = Pick(case.tag_id, case.before.day, case.old_list.next_number)
-
-    def check(message: str) -> bool:
-        added = case.listed.find(new.number)
-        is_one_more = len(case.listed.fruitlets) == len(case.old_list.fruitlets) + 1
-        return is_one_more and added is not None and added.diameter_mm == case.size_mm
-
-    return do(fruitlets.add_by_hand, new, case.size_mm), check
-
-
-def enter_size(case: Case) -> Checked:
-    request = do(fruitlets.enter_size, case.pick, case.row.number, case.size_mm)
-    return request, lambda _: case.new_row.diameter_mm == case.size_mm
+    return do(checks.match, case.pick, case.other.number), check
 
 
 def enter_count(case: Case) -> Checked:
     fruitlets = case.row.number
 
     def check(message: str) -> bool:
-        return case.scan.count is not None and case.scan.count.fruitlets == fruitlets
+        return case.scan.count == fruitlets
 
     return do(counts.enter_count, case.tag_id, case.before.day, fruitlets), check
 
@@ -194,9 +172,10 @@ def enter_caliper(case: Case) -> Checked:
     def check(message: str) -> bool:
         if case.state is ScanState.SKIPPED:
             return calipers.NOT_YET in message
-        is_check = calipers.ONLY_A_CHECK in message
-        expected_mm = (case.new_row.camera_mm if is_check else None) or case.size_mm
-        return case.new_row.diameter_mm == expected_mm
+        if case.listed.used:
+            is_check = case.old_list.outcome is ScanOutcome.MEASURED or case.old_list.is_complete
+            return case.listed == case.old_list and is_check == (calipers.ONLY_A_CHECK in message)
+        return case.new_row.diameter_mm == case.size_mm
 
     return do(calipers.enter_caliper, case.size_mm, case.row.number), check
 
@@ -224,7 +203,13 @@ COMMANDS = {
     each.__name__: each
     for each in (
         *(skip, retake, correct_tag, include, point, confirm, confirm_away),
-        *(call_bare, reopen, mark_hidden, remove, match, add_by_hand, enter_size),
+        *(
+            call_bare,
+            reopen,
+            mark_hidden,
+            remove,
+            match,
+        ),
         *(enter_count, enter_caliper, finish_calipers, fill_sheet),
     )
 }

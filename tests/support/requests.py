@@ -15,11 +15,9 @@ from fieldcam.season.commands.checks import (
     store_list,
 )
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import add_by_hand, plan_entry
 from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Missing
-from fieldcam.types import Answer, DetectionRef
+from fieldcam.types import DetectionRef
 from fieldcam.workflows.walk.interface import Walk
 
 Command = Callable[..., str | CommandOutcome]
@@ -104,23 +102,9 @@ def skip_due_cluster(visit: OpenVisit) -> str:
 SKIP = do(skip_due_cluster)
 
 
-def one_more(diameter_mm: float | None = None) -> Request:
-    """Request that the current scan get one more fruitlet, which is hidden or sized by hand."""
-
-    def add(visit: OpenVisit) -> str:
-        now, tag_id = visit.now, visit.require_tag()
-        new = Pick(tag_id, now.day, now.load_list(tag_id).next_number)
-        assert diameter_mm is not None
-        return add_by_hand(visit, new, diameter_mm)
-
-    return on_list(add_hidden) if diameter_mm is None else do(add)
-
-
-def answer_on_sheet(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
-    """Store an answer about one fruitlet as the caliper screen does, without moving on."""
-    missing = Missing(visit.get_id_on(pick.day), pick.tag_id, number=pick.number, answer=answer)
-    visit.store.append(*plan_entry(visit, missing, pick.day))
-    return "Answered."
+def one_more() -> Request:
+    """Request that the current scan get one more fruitlet, which is hidden."""
+    return on_list(add_hidden)
 
 
 def choose_other_cluster(visit: OpenVisit, shown: ShownList) -> str:

@@ -1,6 +1,7 @@
 """A season of three visits to 50 clusters, sketched without ray tracing or networks."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -11,12 +12,14 @@ from export.simulator.capture import FIRST_DAY, get_calibration
 from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
 from fieldcam.growth.rates import NOISE
 from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.checks import confirm_list
+from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.journal.events import (
     BlockCreated,
     Calipered,
     Kept,
-    Missing,
     PhotoNoted,
     SettingChanged,
     Sprayed,
@@ -26,7 +29,6 @@ from fieldcam.storage.journal.events import (
 from fieldcam.storage.store.store import Store, open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import (
-    Answer,
     DataKind,
     EntryId,
     PlannedRoute,
@@ -34,11 +36,10 @@ from fieldcam.types import (
     Setting,
     SizeSource,
 )
-from fieldcam.types.checked_lists import Pixel
 from fieldcam.types.serialization import parse_result
 from fieldcam.ui.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.vision.calibration.rig import format_rectified_calibration
-from support.factories.results import to_pixel
+from support.requests import apply, on_list
 from support.sketched_captures import (
     ClusterSketch,
     SketchedVisit,
@@ -159,8 +160,6 @@ class _SeasonWriter:
     def __init__(self, store: Store, clock: SeasonClock, plan: BlockPlan) -> None:
         self._store, self._clock, self._plan = store, clock, plan
         self._block = store.ensure_block(BLOCK)
-        self._first_seen: dict[tuple[int, int], tuple[EntryId, Pixel]] = {}
-        """The capture and pixel that first showed each fruitlet, by cluster and true ID."""
         self._camera = store.save_calibration(
             format_rectified_calibration(downsample_calibration(get_calibration(plan)))
         )
@@ -227,33 +226,24 @@ class _SeasonWriter:
         store.save_result(capture, encoded, 0.0)
         if encoded.decoded.tag is not None and encoded.decoded.tag.id != tag_id:
             store.append(TagCorrected(capture, tag_id), why=LOST_NOTE)
-        pixels = [to_pixel(each.center_px) for each in encoded.decoded.fruitlets]
         last = taken.visit == len(DAYS) - 1
         if not (last and taken.cluster == UNDECIDED):
-            store.append(Kept(capture), *self._iter_falls(visit, taken))
-        for each, at_px in zip(sketch.fruit, pixels, strict=False):
-            self._first_seen.setdefault((taken.cluster, each.id), (capture, at_px))
+            store.append(Kept(capture))
+            self._confirm_falls(visit, taken)
         if last and taken.cluster in FROST_CHECKED_CLUSTERS:
             store.append(PhotoNoted(capture, FROST_NOTE))
         if taken.cluster in CHECKED and taken.visit in (0, len(DAYS) - 1):
-            for each, at_px, size_mm in zip(
-                sketch.fruit, pixels, self._measure(taken), strict=False
-            ):
-                shown = self._first_seen[taken.cluster, each.id], (capture, at_px)
-                store.append(
-                    Calipered(visit, tag_id, number=each.id + 1, pixels=shown, diameter_mm=size_mm)
-                )
+            for fruit, size_mm in zip(sketch.fruit, self._measure(taken), strict=False):
+                store.append(Calipered(visit, tag_id, number=fruit.id + 1, diameter_mm=size_mm))
 
-    def _iter_falls(self, visit: EntryId, taken: _SeasonCapture) -> Iterator[Missing]:
-        """Yield the operator's answer for each fruitlet that fell since the previous visit."""
+    def _confirm_falls(self, visit: EntryId, taken: _SeasonCapture) -> None:
+        """Confirm the list at the tree if a fruitlet has fallen since the previous visit."""
         since, day = DAYS[max(taken.visit - 1, 0)], DAYS[taken.visit]
         cluster = self._plan.clusters[taken.cluster]
-        for each in cluster.fruitlets:
-            seen = self._first_seen.get((taken.cluster, each.id))
-            if seen is not None and since < each.falls_on_day <= day:
-                yield Missing(
-                    visit, cluster.tag_id, number=each.id + 1, seen_at=seen, answer=Answer.FALLEN
-                )
+        if any(since < fruit.falls_on_day <= day for fruit in cluster.fruitlets):
+            with suppress(CommandRefusedError):  # The list may not fit the last visit.
+                confirm = on_list(confirm_list, True, tag_id=cluster.tag_id)
+                apply(OpenVisit(self._store, visit), confirm)
 
     def _measure(self, taken: _SeasonCapture) -> list[float]:
         """Return a capture's simulated caliper sizes in mm: the true ones plus noise."""

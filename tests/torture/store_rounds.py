@@ -20,7 +20,7 @@ from typing import Any
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
 from fieldcam.errors import StorageError, StorageFullError
-from fieldcam.storage.journal.events import Added, BlockCreated, PhotoNoted
+from fieldcam.storage.journal.events import BlockCreated, Calipered, PhotoNoted
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store, open_read_only, open_store
@@ -58,7 +58,7 @@ def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
     for number in range(first, first + 10_000):
         saved = store.save(raw_pair(number), visit=visit, tag_expected=11)
         os.write(acknowledge, f"{saved.key}\n".encode())
-        correction = store.append(Added(visit, 11, number=1 + number % 999))
+        correction = store.append(Calipered(visit, 11, number=1 + number % 999, diameter_mm=9.0))
         os.write(acknowledge, f"{correction}\n".encode())
 
 

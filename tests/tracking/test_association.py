@@ -10,22 +10,21 @@ from support.factories.clusters import (
     edit_last,
     later,
     list_track_ids,
-    locate_sphere,
     made_scan,
     made_view,
     made_visit,
+    match_spheres,
     ring,
     track,
-    with_numbers,
 )
 from support.paper_association import associate
 
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.alignment import MotionPrior, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
-from fieldcam.tracking.listing import list_fruitlets, list_visits
+from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import Association, RowEntry, View, build_block_record
+from fieldcam.tracking.tracks import Association, View, build_block_record
 from fieldcam.types import DetectionRef, Presence
 
 SMALL = (0.15, -0.1, 0.1)
@@ -78,13 +77,6 @@ def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> 
     editable = edit_last(made_scan(0, aside, 0), made_visit(2, view))
     rows = editable.include([DetectionRef("b", 10)]).listed.fruitlets
     assert {row.refs[0].detection for row in rows if row.refs} == {10, 11, 12}
-
-    def count(view: View, numbers: dict[int, int]) -> int:
-        scan = with_numbers(made_visit(0, view), numbers)
-        return list_fruitlets(track_fruitlets([scan]), scan.day).present
-
-    assert count(view, {}) == 3
-    assert count(view, {0: 1}) == 6
 
 
 @pytest.mark.parametrize(
@@ -170,19 +162,13 @@ class TestConfirmedNumbers:
             made_visit(0, made_view("a", [Sphere(0, np.zeros(3), 6.0)])),
             made_visit(2, made_view("b", [Sphere(0, np.zeros(3), 16.0)])),
         ]
-        entry = RowEntry(1, locate_sphere(0, *visits))
-        editable = edit_last(visits[0], replace(visits[1], entries=(entry,)))
-        assert list_track_ids(track(*editable.mark_same_cluster().scans)) == [(0, 0)]
+        editable = match_spheres(edit_last(*visits).mark_same_cluster(), 0, 0)
+        assert list_track_ids(track(*editable.scans)) == [(0, 0)]
 
     def test_can_swap_two_matches(self) -> None:
-        first, second = TWO_VISITS
-        entries = (
-            RowEntry(k + 1, locate_sphere(k, first) + locate_sphere(1 - k, second)) for k in (0, 1)
-        )
-        swapped = replace(second, entries=tuple(entries))
-        assert {(0, 1), (1, 0), (2, 2)} <= set(list_track_ids(track(first, swapped)))
+        swapped = match_spheres(match_spheres(edit_last(*TWO_VISITS), 1, 0), 0, 1)
+        assert {(0, 1), (1, 0), (2, 2)} <= set(list_track_ids(track(*swapped.scans)))
 
     def test_can_split_a_match(self) -> None:
-        first, second = TWO_VISITS
-        split = replace(second, entries=(RowEntry(7, locate_sphere(3, second), is_new=True),))
-        assert list_track_ids(track(first, split)).count((3,)) == 2
+        split = match_spheres(edit_last(*TWO_VISITS), 3, None)
+        assert list_track_ids(track(*split.scans)).count((3,)) == 2

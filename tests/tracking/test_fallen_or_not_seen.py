@@ -1,5 +1,6 @@
 """A missing fruitlet counts as fallen or occluded depending on what is seen at its position."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -7,9 +8,9 @@ import pytest
 from support.factories.clusters import (
     Pose,
     Sphere,
+    edit_last,
     later,
     list_track_ids,
-    locate_sphere,
     made_scan,
     made_view,
     made_visit,
@@ -19,8 +20,8 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.missing import update_fall_probability
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import RowEntry, ScanInput, Track
-from fieldcam.types import Answer, Presence
+from fieldcam.tracking.tracks import ScanInput, Track
+from fieldcam.types import Presence
 
 GONE = 1
 """This fruitlet is on the right of the cluster, where no other fruitlet occludes it."""
@@ -35,7 +36,7 @@ def of_gone(tracks: tuple[Track, ...]) -> Track:
     return next(t for t in tracks if set(list_track_ids([t])[0]) == {GONE})
 
 
-def presences(visits: list[ScanInput]) -> list[Presence]:
+def presences(visits: Sequence[ScanInput]) -> list[Presence]:
     return [v.sighting.presence for v in of_gone(track(*visits)).visits.values()]
 
 
@@ -130,16 +131,12 @@ def test_visit_without_a_capture_decides_nothing() -> None:
     assert presences([START, empty]) == [Presence.SIZED]
 
 
-@pytest.mark.parametrize(
-    ("answer", "pose", "expected"),
-    [(Answer.FALLEN, LEAF, Presence.FALLEN), (Answer.HIDDEN, None, Presence.NOT_SEEN)],
-)
-def test_answer_overrides_the_views(answer: Answer, pose: Pose | None, expected: Presence) -> None:
-    visit = missing_at(2, pose)
-    answered = replace(visit, entries=(RowEntry(99, locate_sphere(GONE, START), answer=answer),))
-    assert presences([START, answered])[1] is expected
-    by_number = replace(visit, entries=(RowEntry(of_gone(track(START)).number, answer=answer),))
-    assert presences([START, by_number])[1] is expected
+def test_answer_overrides_the_views() -> None:
+    behind_leaf = edit_last(START, missing_at(2, LEAF))
+    assert presences(behind_leaf.confirm(is_at_tree=True).scans)[1] is Presence.FALLEN
+    in_the_open = edit_last(START, missing_at(2, None))
+    (missing,) = in_the_open.listed.missing
+    assert presences(in_the_open.add_hidden(missing).scans)[1] is Presence.SEEN
 
 
 @pytest.mark.parametrize("fell", [0, 1])
@@ -149,17 +146,13 @@ def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     whole = made_view("b", later(ring())).result
     left = tuple(f for f in whole.fruitlets if f.id not in gone)
     view = replace(made_view("b", later(ring())), result=replace(whole, fruitlets=left))
-    marked = replace(
-        made_visit(2, view),
-        entries=(
-            RowEntry(98, locate_sphere(gone[fell], START), answer=Answer.FALLEN),
-            RowEntry(99, locate_sphere(gone[1 - fell], START), answer=Answer.HIDDEN),
-        ),
-    )
+    editable = edit_last(START, made_visit(2, view))
+    missing = {row.earlier_refs[0].detection: row for row in editable.listed.missing}
+    marked = editable.add_hidden(missing[gone[1 - fell]]).confirm(is_at_tree=True).scan
     tracks = track(START, marked)
     fates = {each.refs[0].detection: each.visits[marked.day].sighting.presence for each in tracks}
     assert fates[gone[fell]] is Presence.FALLEN
-    assert fates[gone[1 - fell]] is Presence.NOT_SEEN
+    assert fates[gone[1 - fell]] is Presence.SEEN
 
 
 def test_fall_probability_rises_with_each_clear_visit() -> None:

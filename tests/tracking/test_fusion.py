@@ -203,7 +203,9 @@ def test_partly_hidden_fruitlet_with_a_wrong_depth_gets_no_second_row(
     front = replace(FRONT, result=replace(FRONT.result, fruitlets=(wrong, *others)))
     tracks = track(made_visit(0, front, *made_scan(0, spheres, -30, 30).views))
     assert sorted(list_track_ids(tracks)) == [(k, k, k) for k in range(6)]
-    sizes_mm = {each.refs[0].detection: each.visits[FIRST_DAY].camera_mm for each in tracks}
+    sizes_mm = {
+        each.refs[0].detection: each.visits[FIRST_DAY].sighting.diameter_mm for each in tracks
+    }
     assert sizes_mm[hidden.id] == pytest.approx(hidden.diameter_mm)
 
 

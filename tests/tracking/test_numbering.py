@@ -1,14 +1,15 @@
 """A number is a label, unless a person has entered it."""
 
-from dataclasses import replace
-
+from msgspec import structs
 from support.factories.clusters import (
     edit_last,
     later,
     list_track_ids,
     made_scan,
+    made_view,
+    made_visit,
+    match_spheres,
     ring,
-    with_numbers,
 )
 
 from fieldcam.tracking.tracker import track_fruitlets
@@ -22,19 +23,13 @@ def list_ids(*scans: ScanInput) -> dict[int, tuple[int, ...]]:
     return dict(zip((each.number for each in tracks), list_track_ids(tracks), strict=True))
 
 
-def test_typed_number_changes_only_that_of_the_row_that_had_it() -> None:
-    assert list_ids(with_numbers(FIRST, {0: 3}), SECOND) == {1: (2, 2), 2: (1, 1), 3: (0, 0)}
-
-
-def test_detections_without_a_number_follow_the_geometry() -> None:
-    first = with_numbers(FIRST, {0: 7, 1: 2, 2: 1})
-    assert list_ids(first, SECOND) == {1: (2, 2), 2: (1, 1), 7: (0, 0)}
-
-
 def test_labels_of_two_stored_lists_do_not_prevent_their_links() -> None:
-    alone = edit_last(with_numbers(SECOND, {0: 2, 1: 7, 2: 1})).confirm(is_at_tree=False).scan
+    alone = edit_last(SECOND).confirm(is_at_tree=False).scan
+    labels = zip(alone.checked.rows, (2, 7, 1), strict=True)
+    rows = tuple(structs.replace(row, number=number) for row, number in labels)
+    relabeled = alone.with_list(structs.replace(alone.checked, rows=rows))
     first = edit_last(FIRST).confirm(is_at_tree=False).scan
-    assert list_ids(first, replace(alone, entries=())) == {1: (0, 0), 2: (1, 1), 3: (2, 2)}
+    assert list_ids(first, relabeled) == {1: (0, 0), 2: (1, 1), 3: (2, 2)}
 
 
 def test_removed_number_is_not_given_out_again() -> None:
@@ -43,6 +38,7 @@ def test_removed_number_is_not_given_out_again() -> None:
     assert list_ids(without, SECOND) == {1: (0, 0), 3: (2, 2), 4: (1,)}
 
 
-def test_number_of_a_missing_capture_is_ignored() -> None:
-    gone = replace(SECOND, entries=with_numbers(made_scan(9, ring(), 0), {0: 9}).entries)
-    assert list_ids(FIRST, gone) == list_ids(FIRST, SECOND)
+def test_match_with_a_missing_capture_is_ignored() -> None:
+    gone = made_visit(0, made_view("gone", ring()[:3]))
+    matched = match_spheres(edit_last(gone, SECOND), 0, 1).scan
+    assert list_ids(FIRST, matched) == list_ids(FIRST, SECOND)

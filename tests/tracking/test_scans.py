@@ -19,7 +19,7 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import RowEntry, ScanInput
+from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.fruitlet_lists import (
     MAX_TURN_DEG,
@@ -112,7 +112,10 @@ def test_direction_is_toward_the_open_side_of_a_hidden_fruitlet(
 def test_operator_is_asked_after_the_last_view(answer: Answer) -> None:
     visit = scan_past_leaf(*range(MAX_VIEWS))
     assert list_last(FIRST, visit).next_step is NextStep.CONFIRM
-    listed = list_last(FIRST, replace(visit, entries=(RowEntry(HIDDEN_NUMBER, answer=answer),)))
+    editable = edit_last(FIRST, visit)
+    if answer is Answer.HIDDEN:
+        editable = editable.add_hidden(editable.listed.find(HIDDEN_NUMBER))
+    listed = editable.confirm(is_at_tree=True).listed
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6 - (answer is Answer.FALLEN))
 
 

@@ -1,6 +1,6 @@
 """Caliper measurements made in the app: one cluster's sheet, and a whole block's record."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 
 from fieldcam.storage.journal.season import Season
@@ -13,6 +13,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
+from fieldcam.types.fruitlet_lists import ScanOutcome
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,12 +33,14 @@ class CaliperRow:
     entered: Sighting | None = None
     """Today's entry, or None if there is none yet."""
     is_known: bool = False
-    """Whether an earlier visit, today's photo or the operator says that the fruitlet exists."""
+    """Whether an earlier visit or today's photos say that the fruitlet exists."""
     has_fallen: bool = False
     """Whether it had fallen by an earlier visit."""
     last: LastSize | None = None
     refs: tuple[DetectionRef, ...] = ()
     """Its detections, oldest first."""
+    entry_number: int | None = None
+    """The number under which today's entry is stored, as in `ListedFruitlet`."""
 
     @property
     def is_open(self) -> bool:
@@ -52,6 +55,8 @@ class CaliperSheet:
     tag_id: int
     rows: tuple[CaliperRow, ...]
     """The fruitlets by number. The last row is an empty one, for a new fruitlet."""
+    is_beside_photos: bool = False
+    """Whether the camera has settled the cluster today, so that only the evaluations read this."""
 
     @property
     def next_row(self) -> CaliperRow:
@@ -60,31 +65,43 @@ class CaliperSheet:
 
 
 def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperSheet:
-    """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
-    entered = season.load_sheet(tag_id, day)
+    """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread.
+
+    Its rows are those of the day's photos if these have settled the cluster, and otherwise those of
+    the earlier visits.
+    """
     last_sizes = {}
     for listed_on, scan_list in season.load_lists(tag_id).by_day.items():
         for row in scan_list.fruitlets:
             if listed_on < day and row.diameter_mm and row.source:
                 last_sizes[row.number] = LastSize(listed_on, row.diameter_mm, row.source)
-    rows = {number: CaliperRow(number, seen) for number, seen in entered.items()}
     listed = season.load_list(tag_id, day)
+    is_settled = listed.outcome is ScanOutcome.MEASURED or listed.is_complete
+    is_beside_photos = bool(listed.used) and is_settled
+    entered = season.get_scan(tag_id, day).caliper_sheet
+    entry_numbers = {number: number for number in entered}
+    if listed.source is SizeSource.CALIPERS:
+        entry_numbers = {
+            row.number: row.entry_number for row in listed.fruitlets if row.entry_number
+        }
+
+    rows = {}
     for row in listed.fruitlets:
-        if listed.is_link_in_doubt and row.refs and row.before is None:
-            continue  # It may be of another cluster, and is listed only so that it can be checked.
-        # A fruitlet is known unless today's caliper entry is the only evidence of it.
-        rows[row.number] = CaliperRow(
-            row.number,
-            entered.get(row.number),
-            is_known=bool(row.before or row.refs) or row.number not in entered,
-            has_fallen=row.before is Presence.FALLEN and not row.refs,
-            last=last_sizes.get(row.number),
-            refs=(*row.earlier_refs, *row.refs),
-        )
-    used_numbers = [*rows, *(row.number for row in listed.fruitlets)]
-    empty_row = CaliperRow(max(used_numbers, default=0) + 1)
+        if row.before is not None or is_beside_photos:
+            refs = row.refs if is_beside_photos else ()
+            rows[row.number] = CaliperRow(
+                row.number,
+                is_known=True,
+                has_fallen=row.before is Presence.FALLEN and not refs,
+                last=last_sizes.get(row.number),
+                refs=row.earlier_refs + refs,
+            )
+    for number, entry_number in entry_numbers.items():
+        unfilled = rows.get(number, CaliperRow(number))
+        rows[number] = replace(unfilled, entered=entered[entry_number], entry_number=entry_number)
     in_order = [rows[number] for number in sorted(rows)]
-    return CaliperSheet(tag_id, (*in_order, empty_row))
+    empty_row = CaliperRow(max(rows, default=0) + 1)
+    return CaliperSheet(tag_id, (*in_order, empty_row), is_beside_photos)
 
 
 def build_caliper_record(season: Season) -> BlockRecord:

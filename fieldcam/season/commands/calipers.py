@@ -7,16 +7,14 @@ from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.season.commands import check_diameter, check_tag_id
 from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
 from fieldcam.season.commands.errors import CommandRefusedError, DateChangedError
-from fieldcam.season.commands.fruitlets import plan_entry
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, ScanState, SizeSource, WalkRoute, cluster_name
-from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
-ONLY_A_CHECK = "A whole sheet only checks the camera, whose sizes count."
+ONLY_A_CHECK = "The camera's list counts. These sizes only check it."
 NOT_YET = "The cluster stays skipped until you finish its sheet."
 CLOSED_MM = 0.1
 """Closed calipers read less than this."""
@@ -57,28 +55,15 @@ def enter_caliper(
         visit.require_approval(f"The size is 0. Has fruitlet {number} dropped?")
         value = Answer.FALLEN
 
-    scan = now.season.get_scan(sheet.tag_id, now.day)
-    listed = now.load_list(sheet.tag_id)
-    is_measured_by_camera = listed.outcome is ScanOutcome.MEASURED and bool(listed.used)
-    if isinstance(value, Answer):
-        event, message = _plan_missing(visit, sheet.tag_id, row, value)
-        if is_measured_by_camera and any(ref.view in listed.used for ref in row.refs):
-            message += " Today's photos show it, so it stays on the list."
-    else:
-        event, message = _plan_size(visit, sheet.tag_id, row, value)
-        if is_from_inches:
-            message += " The calipers are set to inches."
-
-    stated = plan_entry(visit, event, now.day)
-    open_rows = [row for row in sheet.rows if row.is_open]
-    is_last_open_row = open_rows == [row]
-    if is_last_open_row:
-        finish_message = _finish(visit, sheet.tag_id, stated)
-        return f"{message} {finish_message}"
-    visit.store.append(*stated)
-    if scan.is_skipped:
+    entry, message = _plan_entry(visit, sheet, row, value)
+    if is_from_inches and not isinstance(value, Answer):
+        message += " The calipers are set to inches."
+    if [other for other in sheet.rows if other.is_open] == [row]:
+        return f"{message} {_finish(visit, sheet.tag_id, [entry])}"
+    visit.store.append(entry)
+    if now.season.get_scan(sheet.tag_id, now.day).is_skipped:
         return f"{message} {NOT_YET}"
-    return f"{message} {ONLY_A_CHECK}" if is_measured_by_camera and scan.is_calipered else message
+    return f"{message} {ONLY_A_CHECK}" if sheet.is_beside_photos else message
 
 
 def finish_calipers(visit: OpenVisit) -> str:
@@ -124,27 +109,28 @@ def _load_sheet(visit: OpenVisit) -> CaliperSheet:
     return load_caliper_sheet(now.season, now.tag_id, now.day)
 
 
-def _plan_missing(
-    visit: OpenVisit, tag_id: int, row: CaliperRow, answer: Answer
-) -> tuple[events.RowEvent, str]:
-    """Return the event and the message for a known fruitlet that dropped or was not found."""
-    if not row.is_known:
-        raise CommandRefusedError(f"Fruitlet {row.number} is new, so it cannot be missing.")
-    event = events.Missing(visit.id, tag_id, number=row.number, answer=answer)
-    reason = "dropped" if answer is Answer.FALLEN else "not found"
-    return event, f"Fruitlet {row.number}: {reason}."
-
-
-def _plan_size(
-    visit: OpenVisit, tag_id: int, row: CaliperRow, diameter_mm: float
-) -> tuple[events.RowEvent, str]:
-    """Return the event and the message for a caliper size. A likely mistake needs approval."""
-    check_diameter(diameter_mm)
-    visit.require_approval(_question_size(row, diameter_mm, visit.now.day))
-    event = events.Calipered(
-        visit.id, tag_id, number=row.number, diameter_mm=diameter_mm, overrides=True
-    )
-    return event, f"Fruitlet {row.number}: {diameter_mm:.2f} mm."
+def _plan_entry(
+    visit: OpenVisit, sheet: CaliperSheet, row: CaliperRow, value: float | Answer
+) -> tuple[events.CaliperEntry, str]:
+    """Return the event and the message for a row's value. A likely mistake needs approval."""
+    now = visit.now
+    taken = now.season.get_scan(sheet.tag_id, now.day).entries
+    number = row.entry_number or row.number
+    if row.entry_number is None and number in taken:
+        number = max(*taken, sheet.rows[-1].number) + 1
+    # Beside today's photos, the tracker chose the earlier fruit, and nobody has compared them.
+    earlier = () if sheet.is_beside_photos else now.season.locate_refs(row.refs)
+    scan = visit.id, sheet.tag_id
+    if isinstance(value, Answer):
+        if not row.is_known:
+            raise CommandRefusedError(f"Fruitlet {row.number} is new, so it cannot be missing.")
+        reason = "dropped" if value is Answer.FALLEN else "not found"
+        missing = events.Missing(*scan, number=number, earlier=earlier, answer=value)
+        return missing, f"Fruitlet {row.number}: {reason}."
+    check_diameter(value)
+    visit.require_approval(_question_size(row, value, now.day))
+    sized = events.Calipered(*scan, number=number, earlier=earlier, diameter_mm=value)
+    return sized, f"Fruitlet {row.number}: {value:.2f} mm."
 
 
 def _question_size(row: CaliperRow, diameter_mm: float, day: date) -> str:

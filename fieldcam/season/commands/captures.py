@@ -40,11 +40,6 @@ def retake(visit: OpenVisit) -> CommandOutcome:
             view.id for view in discarded
         ):
             message += " Dropped its corrections, which Undo brings back."
-        caliper_sizes = [
-            sighting for sighting in scan.caliper_sheet.values() if sighting.diameter_mm
-        ]
-        if caliper_sizes:
-            message += f" Kept {format_count(len(caliper_sizes), 'size')} by hand."
     if is_single:
         return CommandOutcome(message, reopened=tag_id)
     return CommandOutcome(message, retaken=tag_id)
@@ -80,7 +75,9 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
             had_list = captures[0].id in scan.checked.views
             statements = scan.facts.statements
             since = [said.event for said in statements if captures[0].precedes(said.entry)]
-            if any(isinstance(event, events.RowEvent | events.CalipersFinished) for event in since):
+            if any(
+                isinstance(event, events.CaliperEntry | events.CalipersFinished) for event in since
+            ):
                 raise CommandRefusedError(f"Undo the caliper entries of tag {scan.tag_id} first.")
             if any(isinstance(event, events.Counted) for event in since):
                 voided.append(events.Counted(visit.id, scan.tag_id, None))

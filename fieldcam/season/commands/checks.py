@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from fieldcam.tracking.editing import EditableList
 
 LIST_CHANGED = "The list has just changed. Look at it again."
+COMPARE_FIRST = "This list does not fit the last visit. Compare the two first."
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,19 +86,10 @@ def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
     return EditableList(tuple(season.load_scans(tag_id)), day, season.load_list(tag_id, day))
 
 
-def plan_list(
-    visit: OpenVisit, tag_id: int, edited: "EditableList", summary: str
-) -> events.ListStored:
-    """Return the event that stores an edited list. The `summary` says what was changed."""
-    is_unknown = edited.listed.outcome is ScanOutcome.UNKNOWN
-    visit_id = visit.get_id_on(edited.day)
-    return events.ListStored(visit_id, tag_id, edited.scan.checked, summary, is_unknown)
-
-
 def store_list(
     visit: OpenVisit, tag_id: int, edited: "EditableList", summary: str, *others: events.Event
 ) -> str:
-    """Store an edited list with any other events of its command.
+    """Store an edited list with any other events of its command. `summary` names the change.
 
     Returns:
         The end of the command's message. It names the rows that are now linked to other fruitlets,
@@ -105,7 +97,11 @@ def store_list(
     """
     day = edited.day
     before = visit.now.season.load_lists(tag_id)
-    visit.store.append(plan_list(visit, tag_id, edited, summary), *others)
+    is_unknown = edited.listed.outcome is ScanOutcome.UNKNOWN
+    checked = edited.scan.checked
+    visit.store.append(
+        events.ListStored(visit.get_id_on(day), tag_id, checked, summary, is_unknown), *others
+    )
 
     after = visit.now.season.load_lists(tag_id)
     numbers = after.all_by_day[day].numbers
@@ -148,33 +144,46 @@ def can_remove(row: ListedFruitlet) -> bool:
 
 
 def remove(visit: OpenVisit, pick: Pick) -> str:
-    """Take a fruit off a day's list, with everything that was said about it on that day.
-
-    A fruitlet of an earlier visit keeps its row, and is then missing.
-    """
-    season = visit.now.season
+    """Take a fruit off a day's list. A fruitlet of an earlier visit keeps its row, as missing."""
     row = find_row(visit, pick)
-    check_unlocked(season.load_list(pick.tag_id, pick.day))
+    editable = _open_current(visit, pick)
+    check_unlocked(editable.listed)
     if not can_remove(row):
         raise CommandRefusedError(f"Fruitlet {row.number} is not on this visit's list.")
-    retracted = plan_retraction(visit, pick.tag_id, pick.day, row)
-    message = f"Removed number {row.number}."
-    editable = open_list(visit, pick.tag_id, pick.day)
-    if not (row.refs or editable.scan.is_touched):  # Only calipers had listed it.
-        visit.store.append(*retracted)
-        return message
     summary = f"fruitlet {row.number} removed"
-    return message + store_list(visit, pick.tag_id, editable.exclude(row), summary, *retracted)
+    effects = store_list(visit, pick.tag_id, editable.exclude(row), summary)
+    return f"Removed number {row.number}.{effects}"
 
 
-def plan_retraction(
-    visit: OpenVisit, tag_id: int, day: date, row: ListedFruitlet | None
-) -> list[events.Retracted]:
-    """Return the event that takes back a row's caliper size, answer or match, if it has one."""
-    if row is None or row.entry_number is None:
-        return []
-    views = visit.now.season.load_list(tag_id, day).used
-    return [events.Retracted(visit.get_id_on(day), tag_id, number=row.entry_number, views=views)]
+def can_match(row: ListedFruitlet, listed: FruitletList) -> bool:
+    """Return whether a row is photographed, on an open list that continues an earlier one."""
+    is_open = not (listed.is_confirmed or listed.is_link_in_doubt)
+    return is_open and bool(row.refs) and listed.count_before is not None
+
+
+def match(visit: OpenVisit, pick: Pick, earlier: int | None) -> str:
+    """Record which fruitlet of an earlier visit a photographed one is.
+
+    Args:
+        visit: The visit.
+        pick: The photographed fruitlet.
+        earlier: The earlier fruitlet's number, or None if the photographed one is new.
+    """
+    row = find_row(visit, pick)
+    editable = _open_current(visit, pick)
+    listed = editable.listed
+    check_unlocked(listed)
+    if listed.is_link_in_doubt:
+        raise CommandRefusedError(COMPARE_FIRST)
+    if not can_match(row, listed):
+        raise CommandRefusedError("A match needs a photo of the fruitlet, and an earlier visit.")
+    other = None if earlier is None else listed.find(earlier)
+    if earlier is not None and (other is None or other.before is None):
+        raise CommandRefusedError(f"No earlier visit has a fruitlet {earlier}.")
+    summary = "marked as new" if earlier is None else f"matched with the earlier number {earlier}"
+    edited = editable.match(row, other)
+    effects = store_list(visit, pick.tag_id, edited, f"fruitlet {row.number} {summary}")
+    return f"{summary.capitalize()}.{effects}"
 
 
 def add_outline(visit: OpenVisit, outline: Outline, pick: Pick | None = None) -> str:
@@ -221,9 +230,8 @@ def add_hidden(visit: OpenVisit, shown: ShownList, number: int | None = None) ->
     if number is not None and (row is None or row.is_present):
         raise CommandRefusedError(f"Fruitlet {number} is not missing.")
     number = number or editable.listed.next_number
-    retracted = plan_retraction(visit, shown.tag_id, shown.day, row)
     edited = editable.add_hidden(row)
-    effects = store_list(visit, shown.tag_id, edited, f"fruitlet {number} hidden", *retracted)
+    effects = store_list(visit, shown.tag_id, edited, f"fruitlet {number} hidden")
     reopened = shown.tag_id if shown.day == visit.now.day else None
     return CommandOutcome(f"Number {number} is hidden.{effects}", reopened=reopened)
 
@@ -236,7 +244,7 @@ def confirm_list(visit: OpenVisit, shown: ShownList, is_at_tree: bool) -> Comman
     editable = _open_unchanged(visit, shown)
     listed = editable.listed
     if listed.is_link_in_doubt:
-        raise CommandRefusedError("This list does not fit the last visit. Compare the two first.")
+        raise CommandRefusedError(COMPARE_FIRST)
     if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
         return _store_confirmation(visit, shown, editable.confirm_none(is_bare=False))
     if is_at_tree and not (listed.present or listed.is_partial):
@@ -294,7 +302,7 @@ def format_numbers(rows: Sequence[ListedFruitlet]) -> str:
     return f"numbers {', '.join(others)} and {last}" if others else f"number {last}"
 
 
-def _open_current(visit: OpenVisit, shown: ShownList) -> "EditableList":
+def _open_current(visit: OpenVisit, shown: ShownList | Pick) -> "EditableList":
     """Return a scan's list as it is now, or raise CommandRefusedError if it cannot be checked."""
     now = visit.now
     if (shown.tag_id, shown.day) == (now.tag_id, now.day):
@@ -320,12 +328,6 @@ def _store_confirmation(
 ) -> CommandOutcome:
     """Store a confirmed list, say what follows from it, and end the scan if it is today's."""
     listed = edited.listed
-    present = [row for row in listed.fruitlets if row.is_present]
-    confirmation = edited.scan.checked.confirmation
-    if present and confirmation is not None and not confirmation.present:
-        raise CommandRefusedError(
-            f"First remove {format_numbers(present)}, which a person entered."
-        )
     name = cluster_name(shown.tag_id).capitalize()
     summary = f"confirmed {format_count(listed.present, 'fruitlet')}"
     message = f"{name}: {summary}."

@@ -8,7 +8,7 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Scan
-from fieldcam.types import ClusterCount, cluster_name
+from fieldcam.types import cluster_name
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 
 MAX_USUAL_DIFFERENCE = 3
@@ -43,7 +43,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
         )
     # A repeated count of 0 still has an effect, because it sets aside any views since the last.
     has_views_since = not fruitlets and (scan.active or listed.outcome is not ScanOutcome.BARE)
-    if scan.count != ClusterCount(fruitlets) or has_views_since:
+    if scan.count != fruitlets or has_views_since:
         visit.store.append(events.Counted(visit.get_id_on(day), tag_id, fruitlets))
 
     listed = visit.now.season.load_list(tag_id, day)

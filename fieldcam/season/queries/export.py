@@ -23,7 +23,7 @@ FRUITLET_COLUMNS = (
     "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
     "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "notes",
     "fruitlet", "detection", "in_target", "is_struck",
-    "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
+    "diameter_mm", "sd_mm", "measured_by",
     "flags", "visible_fraction", "score", "range_mm",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
     "capture", "result", "left_file", "right_file",
@@ -87,7 +87,7 @@ def _to_scan_cells(row: Row) -> Row:
     """Return the columns that a fruitlet has from all views of a measured scan."""
     sizes = {name: row[name] for name in ("diameter_mm", "sd_mm")}
     scan = {f"scan_{k}": round(mm, 3) if isinstance(mm, float) else None for k, mm in sizes.items()}
-    return {name: row[name] for name in ("state", "answer", "calipers_mm")} | scan
+    return {name: row[name] for name in ("state", "answer")} | scan
 
 
 def iter_capture_rows(season: StoredSeason) -> Iterator[Row]:

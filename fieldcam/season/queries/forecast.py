@@ -164,11 +164,11 @@ def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount
     for day, visit in season.visits.items():
         chosen = season.choose_clusters_to_count(day)
         for scan in visit.scans:
-            if (count := scan.count) is None:
+            if scan.count is None:
                 continue
             # Fruit that was seen after a count of 0 shows that the count was a mistake.
-            if count.fruitlets or season.load_state(scan.tag_id, day) is ScanState.BARE:
-                counts[scan.tag_id, day] = replace(count, is_chosen=scan.tag_id in chosen)
+            if scan.count or season.load_state(scan.tag_id, day) is ScanState.BARE:
+                counts[scan.tag_id, day] = ClusterCount(scan.count, is_chosen=scan.tag_id in chosen)
     return counts
 
 
@@ -209,8 +209,7 @@ def check_lists(
             if is_rejected and day < first_known <= end and not lists.has_outcome_near(day):
                 rejected.append(tag_id)
             # A visit without photos has no picture on which it could be checked.
-            is_unmatched = Disagreement.CALIPERS in listed.disagreements and not listed.used
-            if is_unmatched and start <= day <= end:
+            if Disagreement.CALIPERS in listed.disagreements and start <= day <= end:
                 unmatched.append(tag_id)
     yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, unchecked)
     yield from warn_of(WarningCode.REJECTED_FIRST_LIST, sorted(set(rejected)))

@@ -30,7 +30,7 @@ from fieldcam.types import (
     Status,
 )
 from fieldcam.types.accuracy import AccuracyOutcome
-from fieldcam.types.checked_lists import CheckedList, Id, Number, PixelRef, Pixels
+from fieldcam.types.checked_lists import CheckedList, Id, Number, Pixels
 from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_arrays
 from fieldcam.types.warps import PixelWarp
@@ -486,7 +486,7 @@ class Exclusion(StrEnum):
     """How a pass was excluded."""
 
     RETAKEN = "retaken"
-    """Its photos stay in their scan, so that caliper sizes can follow their fruit to a new pass."""
+    """Its photos stay in their scan, so that a later sheet's entries can follow their fruit."""
     WITHDRAWN = "withdrawn"
     """It was left out of an import, or taken back. Only its files stay."""
 
@@ -539,8 +539,8 @@ class Skipped(ScanEvent, frozen=True):
 class CalipersFinished(ScanEvent, frozen=True):
     """All of the cluster's fruitlets were measured with calipers.
 
-    The sheet stands while the camera's scan is unknown. Beside a measured one, it is a check of
-    the camera, and its sizes are used only where the camera has none.
+    The sheet stands while the camera's scan is unknown. Beside a measured one, only the
+    evaluations read it.
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
@@ -597,65 +597,30 @@ class ListStored(ScanEvent, frozen=True):
         return isinstance(other, ListStored) and self.checked.agrees_with(other.checked)
 
 
-class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
-    """A statement about one fruitlet of the scan's list."""
+class CaliperEntry(ScanEvent, frozen=True, kw_only=True):
+    """One fruitlet's line on the scan's caliper sheet."""
 
     number: Number
-    seen_at: PixelRef | None = None
-    """One of the `pixels`, unless it was entered on a caliper sheet."""
-    pixels: Pixels = ()
-    """The detections of the row that was shown, as in `RowEntry`."""
-    is_new: bool = False
-    """As in `RowEntry`."""
-    views: tuple[Id, ...] = ()
-    """The usable views of the list that was shown."""
-
-
-class RowEvent(FruitletEvent, frozen=True, kw_only=True):
-    """An entry under a fruitlet's number. A command that changes the number enters it again."""
+    earlier: Pixels = ()
+    """As in `SheetEntry`."""
 
     @property
     def fact(self) -> str:
-        """One name per number, so that a size, an answer and a match replace each other."""
+        """One name per number, so that a size and an answer replace each other."""
         return f"fruitlet {self.number}"
 
-    def agrees_with(self, other: Event) -> bool:
-        """Compare the fruit too, as far as both crews had the same photos."""
-        if not isinstance(other, RowEvent) or self.describe() != other.describe():
-            return False
-        pixels = dict(self.pixels or ())
-        return all(pixels.get(view, at_px) == at_px for view, at_px in other.pixels or ())
 
+class Calipered(CaliperEntry, frozen=True, kw_only=True):
+    """A fruitlet was measured with calipers."""
 
-class Added(RowEvent, frozen=True, kw_only=True):
-    """A fruitlet that no view shows was measured with calipers."""
-
-    undo = UndoScope.FRUITLETS, "the added fruitlet"
+    undo = UndoScope.FRUITLETS, "the caliper size"
     diameter_mm: Millimeters
 
     def describe(self) -> str:
-        return f"fruitlet {self.number} added by hand, {self.diameter_mm:.2f} mm"
+        return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
 
 
-class Matched(RowEvent, frozen=True, kw_only=True):
-    """A person gave a photographed fruit its number, and said which earlier one it is, if any."""
-
-    undo = UndoScope.FRUITLETS, "the match"
-
-    def describe(self) -> str:
-        return f"fruitlet {self.number} identified by hand"
-
-
-class Retracted(RowEvent, frozen=True, kw_only=True):
-    """The entry under a number was taken back, or has moved to another number."""
-
-    undo = UndoScope.FRUITLETS, "removing the fruitlet"
-
-    def describe(self) -> str:
-        return f"entry of fruitlet {self.number} removed"
-
-
-class Missing(RowEvent, frozen=True, kw_only=True):
+class Missing(CaliperEntry, frozen=True, kw_only=True):
     """A fruitlet has no caliper size, because it has fallen or was not found."""
 
     undo = UndoScope.FRUITLETS, "the answer"
@@ -663,18 +628,6 @@ class Missing(RowEvent, frozen=True, kw_only=True):
 
     def describe(self) -> str:
         return f"fruitlet {self.number} {self.answer}"
-
-
-class Calipered(RowEvent, frozen=True, kw_only=True):
-    """A fruitlet was measured with calipers."""
-
-    undo = UndoScope.FRUITLETS, "the caliper size"
-    diameter_mm: Millimeters
-    overrides: bool = False
-    """Whether it replaces the camera's size."""
-
-    def describe(self) -> str:
-        return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
 
 
 # A capture: its results, and the operator's corrections to it.

@@ -46,7 +46,7 @@ CACHED_CAPTURES = 4096
 Statements = tuple[Statement[Event], ...]
 Undos = tuple[tuple[Entry, Entry], ...]
 """Each undone entry, with the one that undid it."""
-_ABOUT_FRUIT = events.FruitletEvent, events.CalipersFinished
+_SHEET_EVENTS = events.CaliperEntry, events.CalipersFinished
 _by_order = attrgetter("entry.order")
 
 
@@ -77,7 +77,7 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     visit_facts, days = _resolve_visits(starts, pending)
 
     captures, withdrawn = _fold_captures(active_entries, pending, days)
-    void_entries = _find_void_entries(active_entries, captures, withdrawn, days)
+    void_entries = _find_void_entries(active_entries, withdrawn)
     list_undos = _find_list_undos(entries, undos, days)
     clusters = _fold_clusters(
         captures.values(), withdrawn.values(), pending, days, void_entries, list_undos
@@ -305,47 +305,23 @@ def _choose_tag(
     return tag_expected, None
 
 
-def _find_void_entries(
-    entries: Sequence[Entry],
-    captures: Mapping[EntryId, Capture],
-    withdrawn: Mapping[EntryId, Capture],
-    days: Mapping[EntryId, date],
-) -> set[EntryId]:
-    """Return the IDs of the entries that are void because their capture was withdrawn.
-
-    These are the withdrawn captures themselves, the commands about them, and the statements about a
-    fruitlet whose list had no other views. A statement that names no views rests on all those that
-    its author had. A finished caliper sheet stays.
-    """
+def _find_void_entries(entries: Iterable[Entry], withdrawn: Collection[EntryId]) -> set[EntryId]:
+    """Return the IDs of the withdrawn captures, and of the commands that are only about those."""
     void = set(withdrawn)
     if not void:
         return void
-    captures_of = defaultdict(list)
-    for capture in *captures.values(), *withdrawn.values():
-        captures_of[capture.tag_id, capture.day].append(capture)
-    sheets = set()
-    for event in chain.from_iterable(entry.events for entry in entries):
-        if isinstance(event, events.CalipersFinished):
-            sheets.add((event.tag_id, days.get(event.visit)))
     for entry in entries:
         first = entry.events[0] if entry.events else None
-        if isinstance(first, events.Recalibrated):  # It covers other captures too.
-            continue
-        if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.WITHDRAWN:
-            continue
         about: Sequence[EntryId] = ()
-        if isinstance(first, events.PassExcluded):
+        if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.RETAKEN:
             about = first.captures
         elif isinstance(first, events.ListStored):
             about = first.checked.views
+        elif isinstance(first, events.Recalibrated):
+            continue  # It covers other captures too.
         elif isinstance(first, events.CaptureEvent):
             about = [first.capture]
-        elif isinstance(first, events.FruitletEvent) and first.visit in days:
-            scan = first.tag_id, days[first.visit]
-            if scan not in sheets:
-                known = [view.id for view in captures_of[scan] if entry.has_seen(view.entry)]
-                about = first.views or known
-        if about and withdrawn.keys() >= set(about):
+        if about and all(key in withdrawn for key in about):
             void.add(entry.id)
     return void
 
@@ -409,48 +385,24 @@ def _fold_clusters(
         if isinstance(event, events.ScanEvent) and event.visit in days:
             statements_of[event.tag_id, days[event.visit]] += pending.pop(subject)
 
-    withdrawn_ids = {capture.id for capture in withdrawn}
     scans: dict[int, tuple[Scan, ...]] = defaultdict(tuple)
     for key in sorted({*captures_of, *statements_of}):
         tag_id, day = key
-        statements, correction = _drop_withdrawn(statements_of[key], void, withdrawn_ids)
+        stated = sorted(statements_of[key], key=_by_order)
+        statements = tuple(statement for statement in stated if statement.entry.id not in void)
+        lapsed = Facts(tuple(statement for statement in stated if statement.entry.id in void))
         scan_captures = tuple(captures_of[key])
         if not (scan_captures or statements):
             continue
         undos = list_undos.get(key, ())
-        scan = _fold_scan(tag_id, day, scan_captures, statements, correction, undos)
+        scan = _fold_scan(
+            tag_id, day, scan_captures, statements, lapsed.last(events.ListStored), undos
+        )
         scans[tag_id] += (scan,)
     return {
         tag_id: _fold_cluster(tag_scans, tuple(view for view in withdrawn if view.tag_id == tag_id))
         for tag_id, tag_scans in scans.items()
     }
-
-
-def _drop_withdrawn(
-    statements: Sequence[Statement[Event]], void: Container[EntryId], withdrawn_ids: set[EntryId]
-) -> tuple[Statements, events.ListStored | events.RowEvent | None]:
-    """Return a scan's active statements, oldest first, and its `Scan.withdrawn_correction`.
-
-    A row's entry can lapse although its command is not `void`, because renumbering a fruitlet on
-    another visit enters it again.
-    """
-    has_sheet = any(isinstance(stated.event, events.CalipersFinished) for stated in statements)
-    active = []
-    correction: events.ListStored | events.RowEvent | None = None
-    for statement in sorted(statements, key=_by_order):
-        event = statement.event
-        if (
-            isinstance(event, events.RowEvent)
-            and event.views
-            and withdrawn_ids.issuperset(event.views)
-            and not has_sheet
-        ):
-            correction = event
-        elif statement.entry.id not in void:
-            active.append(statement)
-        elif isinstance(event, events.ListStored):
-            correction = event
-    return tuple(active), correction
 
 
 def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
@@ -470,12 +422,12 @@ def _fold_scan(
     day: date,
     captures: tuple[Capture, ...],
     statements: Statements,
-    withdrawn_correction: events.ListStored | events.RowEvent | None,
+    withdrawn_list: events.ListStored | None,
     list_undos: Undos,
 ) -> Scan:
     """Build a scan, without the lists of discarded views, or entries from before a count of 0.
 
-    `withdrawn_correction` is as in `Scan`.
+    `withdrawn_list` is as in `Scan`.
     """
     standing = {capture.id for capture in captures if not capture.is_discarded}
     lists = [
@@ -501,13 +453,15 @@ def _fold_scan(
     claims = (conflict.claims[0].event for conflict in facts.conflicts)
     is_contested = any(isinstance(claim, events.ListStored) for claim in claims)
     is_contested |= _is_list_crossed(statements, captures, list_undos)
-    scan = Scan(tag_id, day, captures, facts, zero_counts, withdrawn_correction, is_contested)
+    scan = Scan(tag_id, day, captures, facts, zero_counts, withdrawn_list, is_contested)
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(
         statement
         for statement in facts.statements
-        if not (isinstance(statement.event, _ABOUT_FRUIT) and called_bare.has_seen(statement.entry))
+        if not (
+            isinstance(statement.event, _SHEET_EVENTS) and called_bare.has_seen(statement.entry)
+        )
     )
     return replace(scan, facts=replace(facts, statements=remaining))
 

@@ -7,17 +7,15 @@ SciPy, so that happens only when a list is computed.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
-from itertools import product
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.attempts import choose_attempt
-from fieldcam.storage.journal.entries import Entry, Statement
 from fieldcam.storage.journal.season import Capture, Cluster, Scan, group_by_pass
 from fieldcam.tracking.tracks import (
     Association,
-    RowEntry,
     ScanInput,
+    SheetEntry,
     SizeRule,
     View,
     find_refs,
@@ -104,43 +102,25 @@ def compute_lists(
 def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanInput]:
     """Return the tracker's input for each of `select_scans`, with only its current attempt.
 
-    A finished caliper sheet takes the place of views that do not measure the cluster. So do sizes
-    and answers for every fruitlet, if they came before those views. The arguments are as for
-    `compute_lists`.
+    A scan's input has either views or caliper entries. It has the entries if there is no view, or
+    if the sheet is finished and the views neither measure the cluster nor were called bare. The
+    arguments are as for `compute_lists`.
     """
     inputs: list[ScanInput] = []
 
-    def measures_cluster(trial: ScanInput) -> bool:
+    def is_measured(attempt: Scan) -> bool:
         from fieldcam.tracking.tracker import track_fruitlets
 
-        return track_fruitlets([*inputs, trial]).outcomes.get(trial.day) is ScanOutcome.MEASURED
-
-    def is_measured(attempt: Scan) -> bool:
-        return measures_cluster(_build_input(attempt, views))
-
-    def add_entries(attempt: Scan) -> ScanInput:
-        scan_input = _build_input(attempt, views)
-        entries = []
-        for statement in attempt.entries.values():
-            entry = _build_entry(attempt, statement)
-            pixels = _follow_pixels(entry.pixels, cluster, views, [*inputs, scan_input])
-            entries.append(replace(entry, pixels=pixels))
-        if scan_input.disagreement is None and _reuses_unseen_number(attempt, cluster):
-            scan_input = replace(scan_input, disagreement=Disagreement.CALIPERS)
-        is_sheet = attempt.is_calipered and not scan_input.views
-        return replace(scan_input, entries=tuple(entries), is_sheet=is_sheet)
+        tracking = track_fruitlets([*inputs, _build_input(attempt, views)])
+        return tracking.outcomes.get(attempt.day) is ScanOutcome.MEASURED
 
     for scan in select_scans(cluster):
         attempt = choose_attempt(scan, views, is_measured)
-        scan_input = add_entries(attempt)
-        knew_views = any(entry.known_views for entry in scan_input.entries)
-        if scan.views and (scan.is_calipered or (scan.entries and not knew_views)):
-            by_hand = add_entries(
-                replace(scan, left_out=frozenset(view.id for view in scan.captures))
-            )
-            if (scan.is_calipered or measures_cluster(by_hand)) and not is_measured(attempt):
-                scan_input = by_hand
-        inputs.append(scan_input)
+        is_replaced = scan.is_calipered and not (attempt.checked.is_bare or is_measured(attempt))
+        if is_replaced or not scan.views:
+            inputs.append(_build_sheet(scan, cluster, views, inputs))
+        else:
+            inputs.append(_build_input(attempt, views))
     return inputs
 
 
@@ -160,8 +140,8 @@ def list_needed_captures(cluster: Cluster) -> list[Capture]:
     pixels: Pixels = ()
     for scan in select_scans(cluster):
         needed += scan.views
-        for statement in scan.entries.values():
-            pixels += statement.event.pixels or ()
+        for entry in scan.entries.values():
+            pixels += entry.earlier
     for captures in _iter_named_passes(cluster, pixels):
         needed += captures
     return list(dict.fromkeys(needed))
@@ -175,7 +155,7 @@ def _iter_named_passes(cluster: Cluster, pixels: Pixels) -> Iterator[list[Captur
 
 
 def _build_input(scan: Scan, views: Mapping[EntryId, View]) -> ScanInput:
-    """Return the tracker's input without the entries that a person gave by number."""
+    """Return the tracker's input for a scan's photos."""
     loaded = {view.id: views[view.id] for view in scan.views if view.id in views}
     disagreement = Disagreement.REPLACED if scan.replaced_views else None
     if scan.is_contested:
@@ -187,49 +167,31 @@ def _build_input(scan: Scan, views: Mapping[EntryId, View]) -> ScanInput:
         disagreement=disagreement,
         is_ready=scan.is_ready,
         is_called_bare=scan.called_bare is not None,
-        has_counted_fruit=scan.has_counted_fruit,
+        has_counted_fruit=bool(scan.count),
         interrupted_views=frozenset(loaded) - {view.id for view in scan.conclusive},
         contradicting_views=scan.contradicting_views,
     )
 
 
-def _build_entry(scan: Scan, statement: Statement[events.RowEvent]) -> RowEntry:
-    event = statement.event
-    known = frozenset(view.id for view in scan.views if _has_seen_result(statement.entry, view))
-    entry = RowEntry(event.number, event.pixels or (), event.is_new, known_views=known)
-    match event:
-        case events.Missing():
-            return replace(entry, answer=event.answer)
-        case events.Added():
-            return replace(entry, diameter_mm=event.diameter_mm)
-        case events.Calipered():
-            # A size on a finished sheet is only a check of the camera.
-            overrides = event.overrides and not (scan.is_calipered and event.seen_at is None)
-            return replace(entry, diameter_mm=event.diameter_mm, overrides_camera=overrides)
-    return entry
-
-
-def _reuses_unseen_number(scan: Scan, cluster: Cluster) -> bool:
-    """Return whether a photographed row's entry has the number of another crew's earlier one.
-
-    If that one names no pixels, only the number links the two. It may then be equal by chance,
-    unless a person who had both has entered one of them or confirmed the list.
-    """
-    stored = scan.stored_list if scan.checked.confirmation else None
-    earlier_scans = [other for other in cluster.scans.values() if other.day < scan.day]
-    for (number, today), earlier_scan in product(scan.entries.items(), earlier_scans):
-        earlier = earlier_scan.entries.get(number)
-        if earlier is None or earlier.event.pixels or not today.event.pixels:
-            continue
-        was_known = today.entry.has_seen(earlier.entry) or earlier.entry.has_seen(today.entry)
-        was_checked = stored is not None and stored.entry.has_seen(earlier.entry)
-        if not (was_known or was_checked):
-            return True
-    return False
-
-
-def _has_seen_result(entry: Entry, view: Capture) -> bool:
-    return any(entry.has_seen(statement.entry) for statement in view.facts.select(events.Analyzed))
+def _build_sheet(
+    scan: Scan, cluster: Cluster, views: Mapping[EntryId, View], earlier_scans: list[ScanInput]
+) -> ScanInput:
+    """Return the tracker's input for a scan's caliper sheet."""
+    entries = []
+    for line in scan.entries.values():
+        earlier = _follow_pixels(line.earlier, cluster, views, earlier_scans)
+        if isinstance(line, events.Calipered):
+            entries.append(SheetEntry(line.number, earlier, diameter_mm=line.diameter_mm))
+        elif isinstance(line, events.Missing):
+            entries.append(SheetEntry(line.number, earlier, answer=line.answer))
+    return ScanInput(
+        scan.day,
+        views=(),
+        entries=tuple(entries),
+        is_sheet=scan.is_calipered,
+        is_called_bare=scan.called_bare is not None,
+        has_counted_fruit=bool(scan.count),
+    )
 
 
 def _follow_pixels(

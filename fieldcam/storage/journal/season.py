@@ -20,7 +20,6 @@ from fieldcam.storage.journal.events import Analyzed, Captured, Event
 from fieldcam.types import (
     TAG_SIZE_MM,
     Answer,
-    ClusterCount,
     ClusterTime,
     EntryId,
     Presence,
@@ -33,7 +32,7 @@ from fieldcam.types import (
     cluster_name,
     is_pause,
 )
-from fieldcam.types.checked_lists import UNTOUCHED, CheckedList
+from fieldcam.types.checked_lists import UNTOUCHED, CheckedList, Confirmation
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.warps import PixelWarp
 
@@ -336,8 +335,8 @@ class Scan:
     facts: Facts = Facts()
     zero_counts: tuple[Entry, ...] = ()
     """The entries in which a person counted no fruit, even if a later count corrects them."""
-    withdrawn_correction: events.ListStored | events.RowEvent | None = None
-    """The last stored list or entry whose views were all withdrawn."""
+    withdrawn_list: events.ListStored | None = None
+    """The last stored list whose views were all withdrawn."""
     is_contested: bool = False
     """Whether the author of its last list did not know of a step that contradicts that list."""
     left_out: frozenset[EntryId] = frozenset()
@@ -453,7 +452,7 @@ class Scan:
 
         def rank(stored: Statement[events.ListStored]) -> int:
             confirmation = stored.event.checked.confirmation
-            return 0 if confirmation is None else 1 + confirmation.is_complete
+            return (None, *Confirmation).index(confirmation)
 
         active = {capture.id for capture in self.active}
         current = []
@@ -471,11 +470,9 @@ class Scan:
     @property
     def replaced_views(self) -> tuple[EntryId, ...]:
         """The views whose corrections a later pass or a withdrawal has dropped, until an edit."""
-        last = self.facts.last(events.ListStored) or self.withdrawn_correction
+        last = self.facts.last(events.ListStored) or self.withdrawn_list
         if last is None or self.stored_list is not None:
             return ()
-        if isinstance(last, events.RowEvent):
-            return last.views
         checked = last.checked
         if checked.is_other_cluster or not (checked.rows or checked.is_bare):
             return ()
@@ -483,13 +480,9 @@ class Scan:
         return checked.views if set_aside.isdisjoint(checked.views) else ()
 
     @cached_property
-    def entries(self) -> dict[int, Statement[events.RowEvent]]:
-        """The caliper size, answer or match under each number, oldest first."""
-        return {
-            stated.event.number: stated
-            for stated in self.facts.select(events.RowEvent)
-            if not isinstance(stated.event, events.Retracted)
-        }
+    def entries(self) -> dict[int, events.CaliperEntry]:
+        """The lines of its caliper sheet by number."""
+        return {entry.number: entry for entry in self.facts.all(events.CaliperEntry)}
 
     @property
     def is_analyzing(self) -> bool:
@@ -500,7 +493,7 @@ class Scan:
     def is_calipered(self) -> bool:
         """Whether the scan has a finished caliper sheet that no later skip has canceled.
 
-        The sheet may give the scan's sizes, or be only a check of the camera.
+        The sheet may give the scan's sizes, or stand beside the camera's.
         """
         skips = self.facts.select(events.Skipped)
         for sheet in self.facts.select(events.CalipersFinished):
@@ -513,8 +506,8 @@ class Scan:
     def caliper_sheet(self) -> dict[int, Sighting]:
         """The caliper size of each fruitlet by number, or the reason why it has none."""
         sheet = {}
-        for event in self.facts.all(events.FruitletEvent):
-            if isinstance(event, events.Calipered | events.Added) and event.diameter_mm:
+        for event in self.entries.values():
+            if isinstance(event, events.Calipered):
                 size_mm = event.diameter_mm
                 sheet[event.number] = Sighting(Presence.SIZED, size_mm, source=SizeSource.CALIPERS)
             elif isinstance(event, events.Missing):
@@ -523,38 +516,10 @@ class Scan:
         return dict(sorted(sheet.items()))
 
     @property
-    def count(self) -> ClusterCount | None:
-        """The latest count of its fruitlets, by eye or by a whole caliper sheet, if there is one.
-
-        A sheet is finished with the last known fruitlet, and one that the camera missed may be
-        entered after that. So its count follows its later entries, and never lowers one by eye.
-        """
-        count = None
-        for event in self.facts.all(events.ScanEvent):
-            if isinstance(event, events.Counted):
-                count = None
-                if event.fruitlets is not None:
-                    count = ClusterCount(event.fruitlets)
-            elif isinstance(event, events.CalipersFinished) and self.is_calipered:
-                by_eye = 0 if count is None else count.fruitlets
-                count = ClusterCount(max(self._count_sheet(), by_eye))
-        return count
-
-    @property
-    def has_counted_fruit(self) -> bool:
-        """Whether its latest count by eye found any fruitlet."""
-        count = self.facts.last(events.Counted)
-        return count is not None and bool(count.fruitlets)
-
-    def _count_sheet(self) -> int:
-        """Count the fruitlets that are on the tree by a caliper entry, or were called hidden."""
-        is_present = {row.number: True for row in self.checked.rows if not row.pixels}
-        for event in self.facts.all(events.FruitletEvent):
-            if isinstance(event, events.Calipered | events.Added):
-                is_present[event.number] = True
-            elif isinstance(event, events.Missing):
-                is_present[event.number] = False
-        return sum(is_present.values())
+    def count(self) -> int | None:
+        """The latest count of its fruitlets by eye, or None if nobody has counted them."""
+        counted = self.facts.last(events.Counted)
+        return None if counted is None else counted.fruitlets
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -40,7 +40,6 @@ from fieldcam.types import (
     EntryId,
     SavedCapture,
     ScanState,
-    Sighting,
     Stop,
     WalkRoute,
 )
@@ -139,16 +138,6 @@ class StoredSeason(Season):
         refs = list(refs)
         return locate_refs((self.load_view(self.captures[ref.view]) for ref in refs), refs)
 
-    def load_sheet(self, tag_id: int, day: date) -> dict[int, Sighting]:
-        """Return a scan's `caliper_sheet` under the numbers that its list gives the fruit."""
-        if not (sheet := self.get_scan(tag_id, day).caliper_sheet):
-            return sheet
-        listed = self.load_list(tag_id, day)
-        rows = [row for row in listed.fruitlets if row.entry_number in sheet]
-        if not (rows or listed.used):  # A skipped scan has no list.
-            return sheet
-        return {row.number: sheet[row.entry_number] for row in rows if row.entry_number}
-
     def load_scans(self, tag_id: int) -> list[ScanInput]:
         """Load the tracker's input, which is the current attempt of each scan that has begun.
 
@@ -219,7 +208,7 @@ class StoredSeason(Season):
         for other in cluster.scans.values():
             if other.day <= day:
                 outcome = lists.all_by_day.get(other.day, FruitletList()).outcome
-                is_bare = outcome.leaves_bare(is_bare, other.has_counted_fruit)
+                is_bare = outcome.leaves_bare(is_bare, bool(other.count))
         may_show_fruit = listed.present or listed.ambiguity
         if listed.outcome is ScanOutcome.BARE or (is_bare and not may_show_fruit):
             return ScanState.BARE
@@ -236,7 +225,6 @@ class StoredSeason(Season):
         stops = []
         for tag_id in self.route:
             scan = self.get_scan(tag_id, day)
-            count = scan.count
             stop = Stop(
                 tag_id,
                 self.tree_of.get(tag_id),
@@ -245,7 +233,7 @@ class StoredSeason(Season):
                 is_calipered=scan.is_calipered,
                 is_confirmed=scan.checked.confirmation is not None,
                 is_to_count=tag_id in to_count,
-                counted=None if count is None else count.fruitlets,
+                counted=scan.count,
             )
             stops.append(stop)
         return WalkRoute(tuple(stops), self.is_planned)

@@ -38,7 +38,7 @@ def _declare(**columns: type) -> dict[str, type]:
 TABLES = {
     "fruitlets": _declare(
         tree=str, tag=int, number=int, state=str, diameter_mm=float, sd_mm=float,
-        rate_mm_per_day=float, measured_by=str, camera_mm=float, calipers_mm=float,
+        rate_mm_per_day=float, measured_by=str,
         match_confidence=float, found_as=int, answer=str,
     ),
     "detections": _declare(
@@ -70,9 +70,7 @@ _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
     for day, scan_list in season.load_lists(tag_id).by_day.items():
-        sheet = season.load_sheet(tag_id, day)
         for row in scan_list.fruitlets:
-            by_hand = sheet.get(row.number)
             yield _locate(season, day, tag_id) | {
                 "number": row.number,
                 "state": row.presence.value,
@@ -80,8 +78,6 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
                 "sd_mm": row.sd_mm,
                 "rate_mm_per_day": row.rate_mm_per_day,
                 "measured_by": row.source and row.source.value,
-                "camera_mm": row.camera_mm,
-                "calipers_mm": by_hand and by_hand.diameter_mm,
                 "match_confidence": row.confidence if row.before and row.refs else None,
                 "found_as": row.found_as,
                 "answer": row.answer and row.answer.value,

@@ -184,7 +184,7 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
 
 
 def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyzed) -> bool:
-    """Return whether a result lacks a fruit that a person has listed, removed or measured.
+    """Return whether a result lacks a fruit that a person has listed or removed.
 
     Raises:
         CorruptResultError: If the result is unreadable.
@@ -195,8 +195,6 @@ def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyz
     pixels = list(scan.checked.removed)
     for row in scan.checked.rows:
         pixels += row.pixels
-    for statement in scan.entries.values():
-        pixels += statement.event.pixels or ()
     view = View(
         capture.id,
         season.load_result(result),

@@ -16,7 +16,7 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import correct_tag
-from fieldcam.season.commands.checks import add_hidden, remove
+from fieldcam.season.commands.checks import add_hidden, remove, reopen
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, skip_cluster
@@ -111,24 +111,6 @@ def test_a_count_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
 
 
 @pytest.mark.integration
-def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
-    made: StoredWalk,
-) -> None:
-    add_views(made, 0, ring())
-    visit = add_views(made, 4, later(ring(without=4)))
-    apply(visit, do(go_to, TAG_ID))
-    for number in range(6, 0, -1):
-        assert read_count(visit) is None
-        apply(visit, do(enter_caliper, 9.0, number), is_approved=True)
-    assert read_count(visit) == (6, 5)
-    apply(visit, do(go_to, TAG_ID))
-    apply(visit, do(enter_caliper, 5.0), is_approved=True)
-    apply(visit, on(1, remove))
-    counted = read_count(visit)
-    assert counted is not None and counted[1] == 5
-
-
-@pytest.mark.integration
 def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: StoredWalk) -> None:
     tags = range(30)
     for tag_id in tags:
@@ -147,7 +129,8 @@ def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: St
         apply(visit, do(enter_count, tag_id, day, 5))
     before = forecast_block(made.season).report.forecast
     for tag_id in set(tags) - {chosen[0]}:
-        apply(visit, on_list(add_hidden, tag_id=tag_id))
+        for command in reopen, add_hidden:
+            apply(visit, on_list(command, tag_id=tag_id))
     after = forecast_block(made.season).report.forecast
     assert (before.persisting, after.persisting) == (29 * 4, 29 * 5)
     assert before.tally and after.tally
@@ -161,22 +144,9 @@ def fill_sheet(visit: OpenVisit) -> None:
     apply(visit, do(go_to, TAG_ID))
 
 
-@pytest.mark.integration
-def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
+def test_a_sheet_beside_photos_is_no_count(visit: OpenVisit) -> None:
     fill_sheet(visit)
-    apply(visit, do(correct_tag, 12), is_approved=True)
-    scan = visit.now.season.get_scan(TAG_ID, visit.now.day)
-    assert scan.count is None and not scan.is_calipered
-
-
-@pytest.mark.integration
-def test_a_sheet_follows_additions_and_does_not_lower_a_count_by_eye(visit: OpenVisit) -> None:
-    apply(visit, count(6))
-    fill_sheet(visit)
-    assert read_count(visit) == (6, 5)
-    for _ in range(2):
-        apply(visit, one_more())
-    assert read_count(visit) == (7, 5)
+    assert read_count(visit) is None
 
 
 @pytest.mark.integration
@@ -195,7 +165,7 @@ def test_a_count_is_compared_with_the_unrepaired_list_of_a_new_analysis(
     made: StoredWalk, visit: OpenVisit
 ) -> None:
     apply(visit, count(7))
-    apply(visit, one_more(12.0))
+    apply(visit, one_more())
     views = made_scan(4, later(ring())).views
     for capture, view in zip(visit.now.visit.captures, views, strict=True):
         assert view.result.tag is not None

@@ -22,10 +22,9 @@ from support.scans import TAG_ID, add_views
 from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.season.commands.checks import call_bare, remove
+from fieldcam.season.commands.checks import call_bare, match, remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -182,11 +181,8 @@ def test_withdrawn_pass_leaves_no_trace(history: list[Attempt], added: Attempt, 
 
 CORRECTIONS = {
     "match": [on(1, match, 1)],
-    "size": [on(1, enter_size, 1, 11.0)],
-    "unfinished sheet": [do(enter_caliper, 11.0, 1)],
-    "added": [one_more(9.0)],
-    "added and joined": [one_more(9.0), on(7, match, 1)],
-    "added and removed": [one_more(9.0), on(7, remove)],
+    "added": [one_more()],
+    "added and removed": [one_more(), on(7, remove)],
 }
 
 
@@ -208,7 +204,7 @@ def test_corrections_are_withdrawn_only_with_the_pass_that_was_shown(
             withdrawal = events.PassExcluded(walk.block, keys, events.Exclusion.WITHDRAWN)
             entry_id = walk.store.append(withdrawal)
             scan = walk.season.get_scan(TAG_ID, visit.now.day)
-            has_corrections[scene] = bool(scan.facts.all(events.FruitletEvent))
+            has_corrections[scene] = bool(scan.facts.all(events.ListStored))
             walk.store.append(events.Undone(entry_id))
     assert has_corrections == {"other": True, "all": False}
 
@@ -248,13 +244,13 @@ def test_imported_pass_with_a_warning_joins_a_measured_scan_only_once_it_is_kept
 
 @pytest.mark.parametrize("history", [[], [Attempt("nothing")]])
 @pytest.mark.parametrize("gesture", ["glance", "loop"])
-def test_sizes_by_hand_outlast_a_view_of_other_fruit(history: list[Attempt], gesture: str) -> None:
+def test_caliper_sheet_outlasts_a_view_of_other_fruit(history: list[Attempt], gesture: str) -> None:
     with revisit(history) as walk:
         visit = OpenVisit(walk.store, walk.visit(DAY))
         apply(visit, do(go_to, TAG_ID))
         for row in visit.now.load_list(TAG_ID).fruitlets:
             size_mm = (row.last_mm or 0) + 1
-            apply(visit, on(row.number, enter_size, row.number, size_mm), is_approved=True)
+            apply(visit, do(enter_caliper, size_mm), is_approved=True)
         before = read_counted(visit)
         store_attempt(walk, Attempt("other", gesture))
         assert read_counted(visit) == before != {}
@@ -280,19 +276,18 @@ def test_unusable_photo_does_not_lift_a_skip() -> None:
         assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.SKIPPED
 
 
-def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path: Path) -> None:
+def test_glance_never_lists_another_crews_added_fruitlet_twice(tmp_path: Path) -> None:
     with small_store(tmp_path / "one") as store, small_store(tmp_path / "two") as other:
         walk = StoredWalk(store)
         visit = OpenVisit(store, walk.visit(DAY))
         send_all(store, other)
         store_attempt(walk, Attempt("one hidden"))
         apply(visit, do(go_to, TAG_ID))
-        apply(visit, one_more(SCENES["all"][2].diameter_mm))
+        apply(visit, one_more())
         store_attempt(StoredWalk(other, range(500, 600)), Attempt("all", "glance"))
         send_all(other, store)
         listed = visit.now.load_list(TAG_ID)
-    has_duplicate = any(row.may_be for row in listed.fruitlets)
-    assert (listed.present, listed.needs_check) == (6 + has_duplicate, has_duplicate)
+    assert listed.present == 6
 
 
 @pytest.mark.parametrize(

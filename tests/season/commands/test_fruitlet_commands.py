@@ -1,6 +1,5 @@
-"""Commands about one fruitlet: numbers, caliper sizes, matches, marks, and undoing them."""
+"""Commands about one fruitlet: removing and matching it, and undoing that."""
 
-import math
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -12,7 +11,6 @@ from support.factories.results import encoded
 from support.requests import (
     CONFIRM,
     Request,
-    answer_on_sheet,
     apply,
     do,
     keep_hidden,
@@ -23,16 +21,16 @@ from support.requests import (
 )
 from support.scans import TAG_ID, add_views
 from support.walks.live import make_walk_result
-from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import (
-    Pick,
     mark_same_cluster,
+    match,
     remove,
 )
-from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
-from fieldcam.season.commands.fruitlets import add_by_hand, enter_size, match
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -64,11 +62,6 @@ def get_sizes(visit: OpenVisit) -> dict[int, float | None]:
     return {each.number: each.diameter_mm for each in visit.now.load_list(TAG_ID).fruitlets}
 
 
-def get_caliper_sizes(visit: OpenVisit) -> dict[int, float | None]:
-    sheet = visit.now.season.get_scan(TAG_ID, visit.now.day).caliper_sheet
-    return {number: each.diameter_mm for number, each in sheet.items()}
-
-
 def get_forecast_input(visit: OpenVisit) -> list[list[float | str]]:
     """Return each fruitlet's size, or else its state, on the visits that the forecast uses."""
     season = visit.now.season
@@ -78,93 +71,14 @@ def get_forecast_input(visit: OpenVisit) -> list[list[float | str]]:
     ]
 
 
-@pytest.mark.parametrize("diameter_mm", [0.95, 95.0])
-def test_an_implausible_added_diameter_needs_confirmation(
-    first: OpenVisit, diameter_mm: float
-) -> None:
-    with pytest.raises(ApprovalRequiredError):
-        apply(first, one_more(diameter_mm))
-    assert len(get_sizes(first)) == 3
-    apply(first, one_more(diameter_mm), is_approved=True)
-    assert get_sizes(first)[4] == diameter_mm
-
-
-def test_fruitlets_get_the_numbers_of_their_markers(first: OpenVisit) -> None:
-    assert apply(first, on(1, enter_size, 3, 9.25)) == "This is fruitlet 3, 9.25 mm by caliper."
-    assert apply(first, on(2, enter_size, 7, None)) == "This is fruitlet 7."
-    assert (get_sizes(first), get_caliper_sizes(first)) == ({1: 7.5, 3: 9.25, 7: 8}, {3: 9.25})
-    apply(first, on(3, enter_size, 3, 9.5))
-    assert get_caliper_sizes(first) == {3: 9.5}
-    for _ in range(3):
-        apply(first, do(undo_last))
-    assert (get_sizes(first), get_caliper_sizes(first)) == ({1: 9, 2: 8, 3: 7.5}, {})
-
-
-@pytest.mark.parametrize(
-    ("number", "sizes"), [(2, {1: 8, 2: 9.25, 3: 7.5}), (1, {2: 8, 3: 7.5, 4: 9.25})]
-)
-def test_changing_a_confirmed_number_needs_confirmation(
-    first: OpenVisit, number: int, sizes: dict[int, float]
-) -> None:
-    apply(first, on(1, enter_size, 1, 9.25))
-    change = on(number, enter_size, 1 if number == 2 else 4, None)
-    with pytest.raises(ApprovalRequiredError):
-        apply(first, change)
-    assert get_sizes(first) == {1: 9.25, 2: 8, 3: 7.5}
-    apply(first, change, is_approved=True)
-    assert get_sizes(first) == sizes
-
-
-@pytest.mark.parametrize(("row", "number"), [(2, 1), (1, 9)])
-def test_changing_an_earlier_visits_confirmed_number_needs_confirmation(
-    made: StoredWalk, row: int, number: int
-) -> None:
-    first = add_views(made, 0, ring())
-    apply(first, on(1, enter_size, 1, None))
-    second = add_views(made, 4, later(ring()), 0)
-    apply(second, on(3, enter_size, 8, None))  # Nobody has confirmed that one.
-    before = get_sizes(first)
-    with pytest.raises(ApprovalRequiredError):
-        apply(second, on(row, enter_size, number, None))
-    assert get_sizes(first) == before
-    apply(second, on(row, enter_size, number, None), is_approved=True)
-    assert get_sizes(first)[number] == before[row]
-
-
-def test_changing_a_later_visits_confirmed_number_needs_confirmation(made: StoredWalk) -> None:
-    first = add_views(made, 0, ring())
-    second = add_views(made, 4, later(ring()), 0)
-    apply(second, on(1, enter_size, 1, None))
-    before = get_sizes(second)
-    with pytest.raises(ApprovalRequiredError):
-        apply(first, on(2, enter_size, 1, None, tag_id=TAG_ID))
-    assert get_sizes(second) == before
-
-
-@pytest.mark.parametrize(("off_mm", "is_suspect"), [(2.9, False), (-2.9, False), (50.0, True)])
-def test_size_far_from_camera_size_is_confirmed_once(
-    first: OpenVisit, off_mm: float, is_suspect: bool
-) -> None:
-    request = on(1, enter_size, 1, 9 + off_mm)
-    if is_suspect:
-        with pytest.raises(ApprovalRequiredError, match=r"measured 9\.00 mm"):
-            apply(first, request)
-        assert get_caliper_sizes(first) == {}
-    apply(first, request, is_approved=is_suspect)
-    assert get_caliper_sizes(first) == {1: 9 + off_mm}
-
-
 @pytest.mark.parametrize(
     "request_",
     [
-        *(on(1, enter_size, 1, size_mm) for size_mm in (0.0, 101.0, math.nan)),
-        *(one_more(size_mm) for size_mm in (0.0, math.nan)),
-        on(9, enter_size, 1, 9.0),
         on(9, remove),
         on(1, remove, tag_id=12),
         on(1, match, 9),
         on(1, match, 2),
-        on(1, match, 0),
+        on(1, match, None),
     ],
 )
 def test_invalid_commands_store_nothing(first: OpenVisit, request_: Request) -> None:
@@ -178,18 +92,19 @@ def test_invalid_commands_store_nothing(first: OpenVisit, request_: Request) -> 
 def test_match_swaps_two_fruitlets_until_it_is_undone(second: OpenVisit) -> None:
     before = get_sizes(second)
     apply(second, do(go_to, TAG_ID))
-    assert apply(second, on(1, match, 2)) == "Matched by hand."
+    apply(second, on(1, match, 2))
     assert get_sizes(second) == before | {1: before[2], 2: before[1]}
     assert get_forecast_input(second)[:2] == [[9, before[2]], [8.5, before[1]]]
-    assert apply(second, do(undo_last)) == "Undone: the match on tag 11."
+    assert apply(second, do(undo_last)) == "Undone: the correction on tag 11."
     assert get_sizes(second) == before
 
 
 @pytest.mark.integration
 def test_unmatched_fruitlet_is_new_and_the_old_one_is_missing(second: OpenVisit) -> None:
     before = get_sizes(second)
-    assert apply(second, on(1, match, 0)) == "Unmatched by hand."
+    apply(second, on(1, match, None))
     assert get_sizes(second) == before | {1: None, 7: before[1]}
+    assert second.now.load_list(TAG_ID).fruitlets[0].found_as is None
 
 
 @pytest.mark.integration
@@ -201,14 +116,14 @@ def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
     for request in (
         do(go_to, TAG_ID),
         on(1, match, 2),
-        on(3, enter_size, 3, 9.5),
+        do(enter_caliper, 9.5, 3),
         on(1, remove, tag_id=12),
         on(4, remove),
-        one_more(8.0),
+        one_more(),
     ):
         apply(second, request)
     undone = [apply(second, do(undo_in_cluster, TAG_ID)) for _ in range(4)]
-    labels = "the added fruitlet", "the correction", "the caliper size", "the match"
+    labels = "the correction", "the correction", "the caliper size", "the correction"
     assert undone == [f"Undone: {label} on tag 11." for label in labels]
     with pytest.raises(CommandRefusedError, match="no change to undo"):
         apply(second, do(undo_in_cluster, TAG_ID))
@@ -217,14 +132,14 @@ def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
 
 
 @pytest.mark.parametrize("is_rejected", [False, True])
-def test_fruitlet_added_by_hand_outlives_an_unusable_last_photo(
+def test_hidden_fruitlet_outlives_an_unusable_last_photo(
     made: StoredWalk, first: OpenVisit, is_rejected: bool
 ) -> None:
     blurred = make_walk_result(TAG_ID, 3, Status.RETAKE, ReasonCode.BLURRED)
     made.store.save_result(made.take(first.id, TAG_ID).key, encoded(blurred), 1.0)
-    for request in (one_more(8.25), *[do(retake)] * is_rejected):
+    for request in (one_more(), *[do(retake)] * is_rejected):
         apply(first, request)
-    assert get_forecast_input(first) == [[9], [8], [7.5], [8.25]]
+    assert get_forecast_input(first) == [[9], [8], [7.5], [Presence.SEEN]]
 
 
 @pytest.mark.parametrize(("answer", "on_tree"), [(None, 5), (Answer.HIDDEN, 6), (Answer.FALLEN, 5)])
@@ -241,7 +156,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     result = replace(result, tag=replace(result.tag, id=TAG_ID), window=None)
     made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
     if answer is not None:
-        apply(visit, on(3, answer_on_sheet, answer))
+        apply(visit, on(3, keep_hidden) if answer is Answer.HIDDEN else CONFIRM)
     present = [each for each in get_forecast_input(visit) if each[-1] is not Presence.FALLEN]
     listed = visit.now.load_list(TAG_ID)
     assert listed.on_tree == len(present) == on_tree
@@ -249,24 +164,14 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize(
-    ("command", "arguments"),
-    [
-        (keep_hidden, []),
-    ],
-)
-def test_repeated_answer_changes_nothing_more(
-    made: StoredWalk, command: Callable[..., str], arguments: list[object]
-) -> None:
+def test_repeated_answer_changes_nothing_more(made: StoredWalk) -> None:
     add_views(made, 0, ring())
     visit = add_views(made, 4, later(ring()[:4]), 0)
-    check_repeat(visit, do(command, pick(visit, 6), *arguments))
+    check_repeat(visit, do(keep_hidden, pick(visit, 6)))
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize(
-    ("command", "arguments"), [(remove, []), (match, [2]), (match, [0]), (enter_size, [2, 9.5])]
-)
+@pytest.mark.parametrize(("command", "arguments"), [(remove, []), (match, [2]), (match, [None])])
 def test_repeated_correction_changes_nothing_more(
     second: OpenVisit, command: Callable[..., str], arguments: list[object]
 ) -> None:
@@ -276,8 +181,26 @@ def test_repeated_correction_changes_nothing_more(
 def test_repeated_key_on_a_first_visit_changes_nothing_more(first: OpenVisit) -> None:
     check_repeat(first, do(remove, pick(first, 2)))
     assert get_sizes(first) == {1: 9, 3: 7.5}
-    new = Pick(TAG_ID, FIRST_DAY, first.now.load_list(TAG_ID).next_number)
-    check_repeat(first, do(add_by_hand, new, 8.0))
+
+
+def test_match_of_a_confirmed_list_is_refused(second: OpenVisit) -> None:
+    apply(second, CONFIRM)
+    with pytest.raises(CommandRefusedError):
+        apply(second, on(1, match, 2))
+
+
+def test_later_match_takes_an_earlier_fruitlet_from_another_row(second: OpenVisit) -> None:
+    before = get_sizes(second)
+    for request in on(1, match, 1), on(2, match, 1):
+        apply(second, request)
+    assert get_sizes(second) == before | {1: before[2], 2: before[1]}
+
+
+def test_match_takes_the_place_of_a_hidden_row(second: OpenVisit) -> None:
+    before = get_sizes(second)
+    for request in on(1, match, None), on(1, keep_hidden), on(7, match, 1):
+        apply(second, request)
+    assert get_sizes(second) == before
 
 
 def check_repeat(visit: OpenVisit, request: Request) -> None:

@@ -8,7 +8,7 @@ import pytest
 from support.factories.clusters import Pose, later, made_view, ring
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import answer_on_sheet, apply, do, on
+from support.requests import apply, do, on
 from support.scans import TAG_ID, add_views, get_numbers_by_id
 from support.walks.stored import StoredWalk, small_store
 
@@ -17,7 +17,7 @@ from fieldcam.season.commands.checks import add_outline, remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.types import Answer, Detection, Flag, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import Detection, Flag, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.checked_lists import Outline
 
 MISSED = 5
@@ -73,18 +73,8 @@ def test_retake_starts_a_new_list_and_says_so_and_can_be_undone(made: StoredWalk
     assert len(read_counted(visit)) == 6
 
 
-def test_undoing_an_old_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> None:
-    add_views(made, 0, ring())
-    spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
-    visit = add_views(made, 4, spheres)
-    apply(visit, on(None, answer_on_sheet, Answer.HIDDEN))
-    assert not visit.now.load_list(TAG_ID).unsettled
-    apply(visit, do(undo_in_cluster, TAG_ID))
-    assert len(visit.now.load_list(TAG_ID).unsettled) == 1
-
-
 @pytest.mark.integration
-def test_strike_is_undone_on_the_cluster_screen(made: StoredWalk) -> None:
+def test_strike_is_undone_in_the_check(made: StoredWalk) -> None:
     visit = add_views(made, 0, ring())
     before = read_counted(visit)
     apply(visit, on(2, remove, tag_id=TAG_ID))

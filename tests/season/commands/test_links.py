@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.clusters import Sphere, later, ring, zigzag
-from support.requests import apply, do, on, on_list
+from support.requests import CONFIRM, apply, do, on, on_list
 from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.stored import StoredWalk, small_store
@@ -16,13 +16,15 @@ from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.checks import (
     mark_same_cluster,
+    match,
+    reopen,
 )
-from fieldcam.season.commands.fruitlets import enter_size, match
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.tracking.tracks import build_block_record
-from fieldcam.types.fruitlet_lists import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
 
 pytestmark = pytest.mark.integration
 
@@ -51,7 +53,7 @@ def measure_with_calipers(made: StoredWalk, day: int, spheres: Sequence[Sphere])
     apply(visit, do(go_to, TAG_ID))
     for number, size_mm in enumerate(sorted((e.diameter_mm or 0 for e in spheres), reverse=True)):
         apply(visit, do(enter_caliper, size_mm, number + 1), is_approved=True)
-    if not day:
+    if visit.now.tag_id == TAG_ID:
         apply(visit, do(finish_calipers))
 
 
@@ -77,15 +79,15 @@ def test_an_ambiguity_is_reported_although_the_next_day_fits_it(made: StoredWalk
     assert WarningCode.UNANSWERED_QUESTIONS in [each.code for each in problems]
 
 
-def test_undoing_a_match_does_not_vouch_for_the_cluster(made: StoredWalk) -> None:
+def test_no_match_is_taken_before_the_two_visits_are_compared(made: StoredWalk) -> None:
     scan(made, 0, ring())
     visit = scan(made, 4, OTHER)
-    matched = next(each for each in visit.now.load_list(TAG_ID).fruitlets if each.refs)
-    apply(visit, on(matched.number, match, 0))
-    assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
-    assert not any(list_rates(visit))
+    row = next(row for row in visit.now.load_list(TAG_ID).fruitlets if row.refs)
+    with pytest.raises(CommandRefusedError):
+        apply(visit, on(row.number, match, 1))
     apply(visit, on_list(mark_same_cluster))
-    assert visit.now.load_list(TAG_ID).ambiguity is None
+    apply(visit, on(row.number, match, 1))
+    assert visit.now.load_list(TAG_ID).numbers[row.refs[0]] == 1
 
 
 @pytest.mark.parametrize("is_by_calipers", [False, True])
@@ -111,13 +113,37 @@ def test_a_later_confirmation_keeps_the_earlier_one(made: StoredWalk) -> None:
     assert list_rates(second)[0] == pytest.approx(0.225)
 
 
-def test_sizes_by_hand_do_not_vouch_for_a_link(made: StoredWalk) -> None:
+def test_camera_calipers_camera_gives_every_rate(made: StoredWalk) -> None:
     scan(made, 0, ring())
+    measure_with_calipers(made, 4, later(ring()))
+    third = scan(made, 8, later(later(ring())))
+    for visit in OpenVisit(made.store, made.visit(4)), third:
+        assert list_rates(visit) == pytest.approx([0.225] * 6)
+    assert not third.now.load_list(TAG_ID).needs_check
+
+
+def test_guess_by_size_rank_stays_uncertain_until_it_is_matched(made: StoredWalk) -> None:
+    measure_with_calipers(made, 0, ring())
     second = scan(made, 4, later(ring()))
-    third = scan(made, 8, OTHER)
-    number = next(each for each in third.now.load_list(TAG_ID).fruitlets if each.refs).number
-    apply(third, on(number, enter_size, number, 13.0), is_approved=True)
-    apply(second, on(number, match, number))
-    apply(second, on(number, enter_size, number, 9.0), is_approved=True)
-    assert third.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
-    assert not any(list_rates(third))
+    for request in CONFIRM, on_list(reopen):
+        apply(second, request)
+        assert list_rates(second) == [None] * 6
+    apply(second, on(1, match, 2))
+    assert list_rates(second) == [None, pytest.approx((9.9 - 8.5) / 4), *[None] * 4]
+    assert second.now.load_list(TAG_ID).present == 6
+
+
+@pytest.mark.parametrize("has_first_sheet", [False, True])
+def test_sheet_that_did_not_know_the_photos_gives_only_the_rates_that_are_sure(
+    made: StoredWalk, has_first_sheet: bool
+) -> None:
+    if has_first_sheet:
+        measure_with_calipers(made, 0, ring())
+    measure_with_calipers(made, 8, later(later(ring())))
+    imported_later = scan(made, 4, later(ring()))
+    last = OpenVisit(made.store, made.visit(8))
+    assert list_rates(last) == [None] * 6
+    assert last.now.load_list(TAG_ID).disagreements == (Disagreement.CALIPERS,)
+    if has_first_sheet:
+        apply(imported_later, on(1, match, 1))
+        assert [rate is not None for rate in list_rates(last)] == [True, *[False] * 5]

@@ -12,7 +12,6 @@ from support.requests import (
     STOP_PREVIEW,
     apply,
     do,
-    on,
     one_more,
 )
 from support.scans import TAG_ID, add_views
@@ -24,14 +23,13 @@ from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import correct_tag, retake
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.season import Scan
-from fieldcam.types import Presence, ScanState
+from fieldcam.types import ScanState
 from fieldcam.workflows.walk import messages
 
 
@@ -138,18 +136,6 @@ def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None
     with pytest.raises(CommandRefusedError):
         apply(visit, do(correct_tag, 12))
     assert len(visit.now.season.get_scan(TAG_ID, visit.now.day).views) == 1
-
-
-@pytest.mark.integration
-def test_size_by_hand_outlasts_a_retake_and_finds_its_fruit_again(walk: SteppedWalk) -> None:
-    walk.send(on(1, enter_size, 1, 9.3))
-    before = read_list(walk.state.fruitlets)
-    walk.send(do(retake))
-    assert read_list(walk.state.fruitlets) == {1: (Presence.SIZED, 9.3)}
-    swing_again(walk)
-    walk.analyze_all()
-    after = read_list(walk.state.fruitlets)
-    assert (after.keys(), after[1]) == (before.keys(), before[1])
 
 
 def test_caliper_size_does_not_stay_with_the_wrong_tag(made: StoredWalk) -> None:

@@ -37,7 +37,6 @@ from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Missing
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import Answer, Presence, ScanState
 from fieldcam.types.fruitlet_lists import ScanOutcome
@@ -265,13 +264,13 @@ def test_caliper_size_ends_bare(walk: OrchardWalk) -> None:
 
 
 @pytest.mark.integration
-def test_old_answer_of_fallen_for_every_row_says_bare_despite_an_ambiguity(
+def test_sheet_on_which_every_row_fell_says_bare_despite_an_ambiguity(
     walk: OrchardWalk,
 ) -> None:
     circle(walk, OTHER_CLUSTER)
     visit = open_visit(walk)
-    for number in range(1, 5):
-        visit.store.append(Missing(visit.id, TAG_ID, number=number, answer=Answer.FALLEN))
+    for _ in range(4):
+        apply(visit, do(enter_caliper, Answer.FALLEN))
     assert visit.now.route.get_state(TAG_ID) is ScanState.BARE
 
 

@@ -7,7 +7,7 @@ import pytest
 from support.exchange import send_all
 from support.factories.clusters import Sphere, later, ring, zigzag
 from support.outcomes import read_counted, read_list
-from support.requests import START_PREVIEW, answer_on_sheet, apply, do, on
+from support.requests import START_PREVIEW, apply, do
 from support.scans import TAG_ID, add_views
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
@@ -110,17 +110,6 @@ def test_photo_that_was_being_taken_does_not_end_a_skip(made: StoredWalk) -> Non
     assert get_state(visit) is ScanState.SKIPPED
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize("is_sheet_first", [False, True])
-def test_sheet_fills_the_gaps_of_a_measured_scan(made: StoredWalk, is_sheet_first: bool) -> None:
-    if is_sheet_first:
-        enter_sheet(go_back(made))
-    visit = add_views(made, 4, later(ring())[:3], 0)
-    if not is_sheet_first:
-        enter_sheet(visit)
-    assert get_counted_sizes(visit) == pytest.approx((9.9, 10.5, 8.9, 8.4, 9.0, 9.5))
-
-
 @pytest.mark.parametrize("spheres", [[], OTHER_CLUSTER])
 def test_sheet_stands_while_the_scan_is_unknown(made: StoredWalk, spheres: list[Sphere]) -> None:
     enter_sheet(go_back(made))
@@ -140,7 +129,7 @@ def test_part_of_a_sheet_does_not_count(made: StoredWalk, first: Answer | float)
 def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWalk) -> None:
     visit = go_back(made)
     for number in read_list(visit.now.load_list(TAG_ID)):
-        apply(visit, on(number, answer_on_sheet, Answer.FALLEN))
+        apply(visit, do(enter_caliper, Answer.FALLEN, number))
     assert get_state(visit) is ScanState.BARE
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 6
 
@@ -185,14 +174,14 @@ def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
 
 
 @pytest.mark.parametrize(("answers", "is_finished"), [(5, False), (6, True)])
-def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
+def test_answers_finish_a_scan_once_they_cover_the_cluster(
     made: StoredWalk, answers: int, is_finished: bool
 ) -> None:
     visit = go_back(made)
     for number, row in enumerate(visit.now.load_list(TAG_ID).fruitlets[:answers], 1):
-        place, *_ = made.season.locate_refs(row.earlier_refs)
+        earlier = made.season.locate_refs(row.earlier_refs)
         answer = events.Missing(
-            visit.id, TAG_ID, number=number, seen_at=place, answer=Answer.FALLEN
+            visit.id, TAG_ID, number=number, earlier=earlier, answer=Answer.FALLEN
         )
         made.store.append(answer)
     assert get_state(visit).is_known is is_finished

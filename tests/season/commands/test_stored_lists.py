@@ -16,12 +16,11 @@ from support.requests import apply, do, on, one_more, pick
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
+from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import ShownList, add_outline, confirm_list
+from fieldcam.season.commands.checks import ShownList, add_outline, confirm_list, match
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
@@ -29,7 +28,7 @@ from fieldcam.season.queries.checks import list_unchecked
 from fieldcam.season.queries.forecast import build_record, check_lists, load_clusters
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
-from fieldcam.types import AnalysisResult, Answer, DetectionRef, Flag, Presence
+from fieldcam.types import AnalysisResult, DetectionRef, Flag, Presence
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.views.check.view import Control
@@ -255,7 +254,7 @@ def test_gained_fruit_needs_a_check_unless_it_was_hidden(ann: Crew, was_hidden: 
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("lift", ["answer", "count", "calipers"])
+@pytest.mark.parametrize("lift", ["answer", "count"])
 def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) -> None:
     ann.circle(0, [])
     ann.check(0, is_at_tree=True).press(Control.CONFIRM)
@@ -264,13 +263,12 @@ def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) 
     if lift == "answer":
         ann.check(4).press(Control.CONFIRM, Control.CONFIRM)
     else:
-        counted = do(enter_count, TAG, to_date(4), 5)
-        apply(ann.open(4), counted if lift == "count" else on(1, enter_size, 1, 12.0))
+        apply(ann.open(4), do(enter_count, TAG, to_date(4), 5))
     assert ann.list_known_days() == [0, 4] and not ann.load(4).needs_check
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("correction", ["remove", "calipers", "own loop"])
+@pytest.mark.parametrize("correction", ["remove", "hidden", "own loop"])
 def test_correction_that_a_confirmation_did_not_know_needs_a_check(
     ann: Crew, bob: Crew, correction: str
 ) -> None:
@@ -282,8 +280,8 @@ def test_correction_that_a_confirmation_did_not_know_needs_a_check(
         ann.sync(bob)
     if correction == "remove":
         ann.check(0).remove(2)
-    elif correction == "calipers":
-        apply(ann.open(0), one_more(7.0))
+    elif correction == "hidden":
+        apply(ann.open(0), one_more())
     else:
         ann.check(0).press(Control.CONFIRM)
     bob.check(0).press(Control.CONFIRM)
@@ -321,23 +319,10 @@ def test_replaced_list_says_so_until_the_new_one_is_checked(ann: Crew, is_import
 
 
 @pytest.mark.integration
-def test_size_that_another_visit_renumbered_is_withdrawn_with_its_pass(ann: Crew) -> None:
-    ann.circle(0, OWN)
-    keys = ann.circle(4, OWN)
-    apply(ann.open(4), on(1, enter_size, 1, 11.0))
-    apply(ann.open(0), on(1, enter_size, 2, None), is_approved=True)
-    renumbered = ann.load(0).fruitlets
-    ann.withdraw(keys)
-    ann.circle(4, OWN, 8)
-    assert all(row.diameter_mm == row.camera_mm for row in ann.load(4).fruitlets)
-    assert ann.load(0).fruitlets == renumbered
-
-
-@pytest.mark.integration
 def test_correction_of_a_withdrawn_pass_is_not_redone(ann: Crew) -> None:
     ann.circle(0, [])
     keys = ann.circle(0, OWN, 8)
-    apply(ann.open(0), on(1, enter_size, 1, 9.5))
+    ann.check(0).remove(1)
     apply(ann.open(0), do(undo_in_cluster, TAG))
     ann.walk.store.operator = IMPORT_OPERATOR  # A person's own step would end the chance to redo.
     ann.withdraw(keys)
@@ -345,13 +330,24 @@ def test_correction_of_a_withdrawn_pass_is_not_redone(ann: Crew) -> None:
         apply(ann.open(0), do(redo))
 
 
-def test_caliper_size_stays_with_its_fruit_when_the_labels_change(ann: Crew) -> None:
+def test_match_stays_with_its_fruit_when_the_labels_change(ann: Crew) -> None:
     first = ann.circle(0, OWN)
     ann.circle(4, OWN)
-    apply(ann.open(4), on(3, enter_size, 3, 11.0))
+    apply(ann.open(4), on(3, match, 4, tag_id=TAG))
     ann.analyze(first, 0, OWN[1:])
-    (row,) = (row for row in ann.load(4).fruitlets if row.diameter_mm == 11.0)
-    assert (row.number, row.refs[0].detection, ann.load(4).is_changed) == (3, 1, False)
+    (row,) = (row for row in ann.load(4).fruitlets if row.refs[0].detection == 1)
+    assert (row.number, row.earlier_refs[0].detection, row.confidence) == (3, 2, 1)
+
+
+def test_two_crews_different_matches_need_a_check(ann: Crew, bob: Crew) -> None:
+    for day in DAYS[:2]:
+        ann.circle(day, OWN)
+    ann.sync(bob)
+    apply(ann.open(4), on(3, match, 4, tag_id=TAG))
+    for crew in ann, bob:
+        crew.check(4).press(Control.CONFIRM)
+    ann.sync(bob)
+    assert ann.load(4).needs_check
 
 
 def list_falls(listed: FruitletList) -> list[int]:
@@ -437,31 +433,12 @@ def test_step_that_crosses_another_crews_list_needs_a_check(
     assert bob.load(0).present and not bob.load(0).needs_check
 
 
-def test_two_crews_sizes_for_one_fruit_need_a_check(ann: Crew, bob: Crew) -> None:
-    ann.circle(0, OWN)
-    bob.circle(0, OWN[1:], 8)
-    apply(ann.open(0), on(2, enter_size, 2, 8.4, tag_id=TAG))
-    apply(bob.open(0), on(1, enter_size, 1, 9.4, tag_id=TAG))
-    ann.sync(bob)
-    assert ann.load(0).needs_check
-
-
-def test_calipered_member_stays_if_its_earlier_photos_lose_it(ann: Crew) -> None:
-    others = [*OWN[:3], OWN[4]]
-    keys = ann.circle(0, OWN)
-    ann.circle(4, others)
-    apply(ann.open(4), on(2, enter_size, 2, 11.3, tag_id=TAG))
-    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
-    ann.analyze(keys, 0, others)
-    assert ann.list_members(4) == [-1, 0, 1, 2, 4]
-
-
-def test_typing_a_missing_number_on_a_new_fruit_is_a_match(ann: Crew) -> None:
+def test_new_fruit_can_be_matched_with_a_missing_one(ann: Crew) -> None:
     ann.circle(0, OWN)
     ann.circle(
         4, [*OWN[:4], replace(OWN[4], center_mm=ring()[5].center_mm + np.array([12, -4, 0]))]
     )
-    apply(ann.open(4), on(6, enter_size, 5, 9.3, tag_id=TAG))
+    apply(ann.open(4), on(6, match, 5, tag_id=TAG))
     assert [row.rate_mm_per_day is not None for row in ann.load(4).fruitlets] == [True] * 5
 
 
@@ -483,45 +460,6 @@ def enter_sheet(crew: Crew, day: int, sizes_mm: Sequence[float]) -> None:
 def list_warnings(crew: Crew) -> list[WarningCode]:
     clusters = load_clusters(crew.walk.season)
     return [warning.code for warning in check_lists(clusters, to_date(0), to_date(4))]
-
-
-def test_caliper_entries_that_exchange_two_confirmed_members_need_a_check(ann: Crew) -> None:
-    ann.circle(0, OWN)
-    ann.circle(4, OWN[:3])
-    ann.check(4, is_at_tree=True).keep_hidden(2)
-    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
-    apply(ann.open(4), do(enter_caliper, Answer.FALLEN, 2))
-    apply(ann.open(4), do(enter_caliper, 9.3, 5))
-    assert ann.load(4).needs_check
-    ann.check(4, is_at_tree=True).press(Control.CONFIRM)
-    assert not ann.load(4).needs_check
-
-
-@pytest.mark.parametrize("has_synced", [False, True])
-def test_size_under_the_number_of_an_unseen_sheet_needs_a_check(
-    ann: Crew, bob: Crew, has_synced: bool
-) -> None:
-    enter_sheet(ann, 0, (9, 8, 7.5, 8.5, 6.5))
-    apply(ann.open(0), do(finish_calipers))
-    if has_synced:
-        ann.sync(bob)
-    bob.circle(4, OWN)
-    apply(bob.open(4), on(2, enter_size, 2, 11.3, tag_id=TAG))
-    ann.sync(bob)
-    assert ann.load(4).needs_check is not has_synced
-    ann.check(4).press(Control.CONFIRM)
-    assert not ann.load(4).needs_check
-
-
-@pytest.mark.parametrize("day", [0, 4])
-def test_swap_with_a_fruitlet_added_by_hand_renumbers_no_other(ann: Crew, day: int) -> None:
-    ann.circle(0, OWN[:4])
-    ann.circle(4, OWN[:4])
-    apply(ann.open(day), one_more(6.5))
-    before = ann.load(day).numbers
-    apply(ann.open(day), on(1, enter_size, 5, 10.0, tag_id=TAG), True)
-    expected = {ref: 5 if number == 1 else number for ref, number in before.items()}
-    assert ann.load(day).numbers == expected
 
 
 def test_forecast_names_a_caliper_sheet_that_has_lost_its_fruit(ann: Crew) -> None:

@@ -133,9 +133,9 @@ def load_tag(walk: StoredWalk, tag_id: int) -> ClusterHistory:
     return load_history(walk.season, tag_id)
 
 
-def test_struck_fruitlet_has_no_size_and_an_added_one_may_have_one(walk: StoredWalk) -> None:
+def test_removed_and_hidden_fruitlets_have_no_size(walk: StoredWalk) -> None:
     walk.accept(walk.visit(), 11, 3)
-    for request in (do(go_to, 11), on(3, remove), one_more(9.5), one_more()):
+    for request in (do(go_to, 11), on(3, remove), one_more(), one_more()):
         apply(OpenVisit(walk.store, walk.visit()), request)
     (day,) = load_block_days(walk.season)
-    assert (day.sizes_mm, walk.season.load_list(11, FIRST_DAY).on_tree) == ((9.5, 10.0, 11.0), 4)
+    assert (day.sizes_mm, walk.season.load_list(11, FIRST_DAY).on_tree) == ((10.0, 11.0), 4)

@@ -44,7 +44,7 @@ def act(crews: Sequence[Crew], who: int, kind: str, one: int, other: int) -> Non
         "plan": e.RoutePlanned(block, (tag_id, 3 + other)),
         "redate": e.VisitRedated(visit, FIRST_DAY + timedelta(one)),
         "answer": e.Missing(visit, tag_id, number=1, answer=list(Answer)[one % 2]),
-        "number": e.Matched(visit, tag_id, number=one + 1, pixels=((capture, (other, 0)),)),
+        "number": e.Calipered(visit, tag_id, number=one + 1, diameter_mm=9.0 + other),
         "rename": e.BlockRenamed(block, ("North", "South")[one % 2]),
         "skip": e.Skipped(visit, tag_id),
     }
@@ -109,11 +109,11 @@ def test_concurrent_statements_conflict_until_one_is_repeated(value: int, confli
 
 def test_a_size_and_an_answer_about_one_fruitlet_replace_each_other() -> None:
     crew = Crew("a")
-    size = e.Calipered(crew.visit(), 11, number=1, pixels=(), diameter_mm=9.0)
-    fallen = e.Missing(crew.visit(), 11, number=1, pixels=(), answer=Answer.FALLEN)
+    size = e.Calipered(crew.visit(), 11, number=1, diameter_mm=9.0)
+    fallen = e.Missing(crew.visit(), 11, number=1, answer=Answer.FALLEN)
     for event in (size, fallen, size):
         crew.write(event)
-        assert crew.season.get_scan(11, FIRST_DAY).facts.all(e.FruitletEvent) == [event]
+        assert crew.season.get_scan(11, FIRST_DAY).facts.all(e.CaliperEntry) == [event]
 
 
 @pytest.mark.parametrize(("lost", "waiting"), [(e.VisitStarted, 4), (e.Captured, 2)])

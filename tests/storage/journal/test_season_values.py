@@ -155,7 +155,7 @@ def test_other_cluster_than_the_views_suggest_counts_once_it_is_confirmed(walk: 
 
 CORRECTIONS = {
     "removed": (on(5, remove), 4),
-    "added": (one_more(8.0), 6),
+    "added": (one_more(), 6),
 }
 
 

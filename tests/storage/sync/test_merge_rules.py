@@ -12,9 +12,10 @@ from zlib import crc32
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from msgspec.structs import asdict
 from support.crews import describe
 from support.factories.clusters import made_view, ring
-from support.requests import CONFIRM, Request, apply, do, keep_hidden, on, on_list, one_more
+from support.requests import Request, apply, do, keep_hidden, on, on_list, one_more
 from support.sync import Laptop
 from support.walks.grown import DAYS, grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk
@@ -31,17 +32,16 @@ from fieldcam.season.commands.checks import (
     include,
     mark_other_cluster,
     mark_same_cluster,
+    match,
     remove,
     reopen,
 )
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import enter_size, match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.season.commands.teamwork import resolve_conflict
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last, undo_skip_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import load_clusters
-from fieldcam.storage.journal.events import Added
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting
 from fieldcam.types.blocks import PlannedStop
@@ -76,8 +76,6 @@ class Crew:
         for scan in (scan for visit in season.visits.values() for scan in visit.scans):
             for number, sighting in scan.caliper_sheet.items():
                 yield (scan.tag_id, scan.day, number), sighting
-            for each in scan.facts.all(Added):
-                yield (scan.tag_id, scan.day, each.fact), each.describe()
             if scan.stored_list is not None:
                 yield (scan.tag_id, scan.day, "the list"), len(scan.checked.rows)
         for capture in season.captures.values():
@@ -124,14 +122,12 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "call_bare": lambda n: [on_list(call_bare)],
     "mark_same_cluster": lambda n: [on_list(mark_same_cluster)],
     "mark_other_cluster": lambda n: [on_list(mark_other_cluster, FIRST_DAY)],
-    "reopen": lambda n: [CONFIRM, on_list(reopen)],
+    "reopen": lambda n: [on_list(reopen)],
     "redo": lambda n: [do(undo_last), do(redo)],
     "write_note": lambda n: [do(write_note, "hail")],
     "add_hidden": lambda n: [on(None, keep_hidden) if n % 2 else one_more()],
     "remove": lambda n: [on(n + 1, remove)],
-    "add_by_hand": lambda n: [do(go_to, 11), one_more(9.0 + n)],
-    "match": lambda n: [on(1, match, n)],
-    "enter_size": lambda n: [on(1, enter_size, n + 1, 9.0 + n)],
+    "match": lambda n: [on(1, match, n or None)],
     "skip_cluster": lambda n: [do(skip_cluster, 11 + n)],
     "go_to": lambda n: [do(go_to, 11 + n)],
     "step": lambda n: [do(step, 1)],
@@ -188,7 +184,7 @@ def exchange(inbox: Path, *laptops: Laptop) -> None:
     [
         (
             [("shoot", 0), ("shoot", 0), ("open_cluster", 0)],
-            [("shoot", 0), ("shoot", 0), ("enter_size", 0)],
+            [("shoot", 0), ("shoot", 0), ("enter_caliper", 0)],
         )
     ]
 )
@@ -199,7 +195,7 @@ def test_no_change_is_lost_without_a_conflict(rounds: list[tuple[list[Step], lis
     with TemporaryDirectory() as name:
         inbox = Path(name) / "inbox"
         one, two = Laptop(grown_field(Path(name) / "one")), Laptop(Path(name) / "two")
-        work(one, [("shoot", 1)])
+        work(one, [("go_to", 0), ("reopen", 0), ("shoot", 1)])
         exchange(inbox, one, two)
         for steps in rounds:
             changes = [work(*each) for each in zip((one, two), steps, strict=True)]
@@ -290,13 +286,12 @@ def read_season(laptop: Laptop) -> object:
 
 
 @pytest.mark.integration
-def test_different_sizes_for_one_added_fruitlet_are_a_conflict(tmp_path: Path) -> None:
+def test_different_sizes_for_one_fruitlet_are_a_conflict(tmp_path: Path) -> None:
     one, other = Laptop(grown_field(tmp_path / "one")), Laptop(tmp_path / "other")
     exchange(tmp_path / "inbox", one, other)
     for n, laptop in enumerate((one, other)):
-        work(laptop, [("add_by_hand", n)])
+        work(laptop, [("enter_caliper", n)])
     exchange(tmp_path / "inbox", one, other)
     with one.opened() as store:
         (conflict,) = store.choose_season("North").conflicts
-    sizes = [each.event.describe().rpartition(", ")[2] for each in conflict.claims]
-    assert sorted(sizes) == ["10.00 mm", "9.00 mm"]
+    assert sorted(asdict(claim.event)["diameter_mm"] for claim in conflict.claims) == [12, 13]

@@ -1,7 +1,7 @@
 """Synthetic analysis results for clusters of spheres, for association tests."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import date, timedelta
 
 import numpy as np
@@ -10,7 +10,7 @@ from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.editing import EditableList
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import RowEntry, ScanInput, Track, View, locate_refs
+from fieldcam.tracking.tracks import ScanInput, Track, View, locate_refs
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -220,10 +220,12 @@ def locate_sphere(sphere: int, *scans: ScanInput) -> Pixels:
     return locate_refs(views, [DetectionRef(view.id, sphere) for view in views])
 
 
-def with_numbers(scan: ScanInput, by_id: Mapping[int, int]) -> ScanInput:
-    """Return a scan for which a person has typed the numbers of some spheres."""
-    entries = (RowEntry(number, locate_sphere(sphere, scan)) for sphere, number in by_id.items())
-    return replace(scan, entries=tuple(entries))
+def match_spheres(editable: EditableList, today: int, earlier: int | None) -> EditableList:
+    """Match the row of one sphere with the earlier row of another, or call it new."""
+    rows = editable.listed.fruitlets
+    (row,) = (row for row in rows if row.refs and row.refs[0].detection == today)
+    others = (row for row in rows if row.earlier_refs and row.earlier_refs[0].detection == earlier)
+    return editable.match(row, next(others, None))
 
 
 def edit_last(*scans: ScanInput) -> EditableList:

@@ -10,6 +10,7 @@ from fieldcam.types.checked_lists import (
     CheckedList,
     CheckedRow,
     Confirmation,
+    Match,
     MissingRow,
     Outline,
 )
@@ -27,12 +28,12 @@ def build_later_list(earlier: EntryId, view: EntryId) -> CheckedList:
         views=(view,),
         rows=(
             CheckedRow(1, ((view, (100, 100)),)),
-            CheckedRow(2, ((view, (130, 100)),)),
+            CheckedRow(2, ((view, (130, 100)),), match=Match(2, ((earlier, (130, 100)),))),
             CheckedRow(3, earlier=((earlier, (160, 100)),)),
         ),
         unlisted=((view, (160, 100)), (view, (190, 100))),
         last_number=5,
-        confirmation=Confirmation(3, is_complete=True),
+        confirmation=Confirmation.COMPLETE,
         missing=(MissingRow(4, Absence.STATED_FALL, ((earlier, (190, 100)),)),),
         counted=3,
         same_cluster=((earlier, (100, 100)), (view, (100, 100))),
@@ -52,7 +53,7 @@ def add_every_kind(walk: StoredWalk) -> None:
     calibration = store.save_calibration(b"a calibration")
     rows = (CheckedRow(1, ((other, (130, 100)),), is_added=True),)
     checked = CheckedList(
-        (other,), rows, ((other, (100, 100)),), confirmation=Confirmation(1, True)
+        (other,), rows, ((other, (100, 100)),), confirmation=Confirmation.COMPLETE
     )
     for event in (
         e.SignedIn(),
@@ -70,9 +71,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.Moved(later, 21),
         e.VisitNoted(first, "Windy."),
         e.Skipped(first, 21),
-        e.Retracted(first, 11, number=8),
-        e.Added(first, 11, number=9, is_new=True, diameter_mm=8.0),
-        e.Missing(later, 11, number=1, seen_at=(one, (220, 100)), answer=Answer.FALLEN),
+        e.Missing(later, 11, number=1, earlier=((one, (220, 100)),), answer=Answer.FALLEN),
         e.Counted(first, 11, 5),
         e.Calipered(later, 12, number=1, diameter_mm=14.0),
         e.CalipersFinished(later, 12),
@@ -82,7 +81,6 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.PhotoNoted(one, HOSTILE),
         e.ListStored(first, 12, checked, "confirmed 1 fruitlet"),
         e.ListStored(later, 11, build_later_list(one, two), "confirmed 3 fruitlets"),
-        e.Matched(first, 11, number=2, pixels=((one, (190, 100)),), views=(one,)),
         e.PassRecorded(walk.block, (one, two), is_complete=True),
         e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
     ):

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fieldcam.storage.journal.events import Kept, Matched
+from fieldcam.storage.journal.events import Kept, ListStored
 from fieldcam.types import TagPose
+from fieldcam.types.checked_lists import CheckedList, CheckedRow, Confirmation, Match
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded, to_pixel
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
@@ -37,21 +38,23 @@ def photograph(
     sizes: Sequence[float | None],
     sd_mm: float | None = None,
 ) -> str:
-    """Store an accepted capture whose fruitlets are numbered in this order, and return its ID."""
+    """Store a photo with a confirmed list, numbered and matched in this order. Return its ID."""
     capture = walk.take(visit, tag_id).key
     result = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).result
     assert isinstance(result.tag, TagPose)
     read = replace(result, tag=replace(result.tag, id=tag_id))
     walk.store.save_result(capture, encoded(read), 400.0)
     season = walk.season
-    earlier = season.get_cluster(tag_id).scans.values()
-    numbers = []
+    if len(season.get_scan(tag_id, season.days[visit]).captures) > 1:
+        return capture  # It is one more view of the confirmed list.
+    scans = season.get_cluster(tag_id).scans.values()
+    earlier = {row.number: row.pixels for scan in scans for row in scan.checked.rows}
+    rows = []
     for number, fruitlet in enumerate(result.fruitlets, 1):
-        entries = (scan.entries[number].event for scan in earlier if number in scan.entries)
-        pixels = [pixel for entry in entries for pixel in entry.pixels or ()]
-        pixels.append((capture, to_pixel(fruitlet.center_px)))
-        numbers.append(Matched(visit, tag_id, number=number, pixels=tuple(pixels)))
-    walk.store.append(Kept(capture), *numbers)
+        match = Match(number, earlier[number]) if number in earlier else None
+        rows.append(CheckedRow(number, ((capture, to_pixel(fruitlet.center_px)),), match=match))
+    checked = CheckedList((capture,), tuple(rows), confirmation=Confirmation.MEMBERS)
+    walk.store.append(Kept(capture), ListStored(visit, tag_id, checked, "confirmed"))
     return capture
 
 

@@ -7,7 +7,6 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.season.commands.checks import remove
-from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Kept, PhotoNoted
@@ -71,7 +70,7 @@ class Photographed:
 
 
 def corrected_field(folder: Path) -> Path:
-    """Store tag 11 with a remove, sizes and a note, and tag 12 with a switched target."""
+    """Store tag 11 with a removed and a hidden fruitlet and a note, and switch tag 12's target."""
     field = Photographed(folder)
     with field.store as store:
         capture = field.take(11)
@@ -80,8 +79,7 @@ def corrected_field(folder: Path) -> Path:
         for request in (
             do(go_to, 11),
             on(1, remove),
-            one_more(7.5),
-            on(2, enter_size, 5, 9.2),
+            one_more(),
         ):
             apply(visit, request)
         store.append(PhotoNoted(capture, "=windy"))

@@ -37,19 +37,13 @@ def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> No
     out = tmp_path / "all.csv"
     assert run(capsys, "export", "csv", out, "--data", field)[0] == ExitCode.OK
     first = {row["detection"]: row for row in read_rows(out, cluster="11", view="1")}
-    assert [first["0"][name] for name in ("fruitlet", "diameter_mm", "calipers_mm")] == [
-        "5", "9.0", "9.2",
-    ]  # fmt: skip
+    assert [first["0"][name] for name in ("fruitlet", "diameter_mm")] == ["2", "9.0"]
     assert first["1"]["is_struck"] == "True"
     assert (first["2"]["diameter_mm"], first["2"]["measured_by"]) == ("", "")
-    assert [first["0"][name] for name in ("state", "scan_diameter_mm")] == ["sized", "9.2"]
+    assert [first["0"][name] for name in ("state", "scan_diameter_mm")] == ["sized", "9.0"]
     assert {row["notes"] for row in first.values()} == {"'=windy"}
     (added,) = read_rows(out, cluster="11", capture="", tree="tree 1")
-    assert (added["state"], added["measured_by"], added["diameter_mm"]) == (
-        "sized",
-        "calipers",
-        "7.5",
-    )
+    assert (added["state"], added["measured_by"], added["diameter_mm"]) == ("seen", "", "")
     moved = read_rows(out, cluster="12", in_target="True")
     assert [row["detection"] for row in moved] == ["3"]
     (unread,) = read_rows(out, cluster="21")
@@ -69,7 +63,7 @@ def test_pycocotools_reads_export(capsys: Capture, field: Path, tmp_path: Path) 
     assert image[7, 40, ::-1].tolist()[:2] == [WINDOW.x0 + 40, WINDOW.y0 + 7]
     kept = data.loadAnns(data.getAnnIds(first["id"]))
     # Fruitlet 1 was marked as a false positive.
-    assert [each["attributes"]["fruitlet"] for each in kept] == [5, 3, None]
+    assert [each["attributes"]["fruitlet"] for each in kept] == [2, 3, None]
     assert first["attributes"]["without_mask"] == 1
     disc = disc_mask(TARGET[0][0] - WINDOW.x0, TARGET[0][1] - WINDOW.y0, 18)
     shown = np.asarray(data.annToMask(kept[0]), np.bool_)

@@ -35,7 +35,7 @@ def test_annotations_and_captures_get_separate_tables(
     assert code == ExitCode.OK and all(str(file) in err for file in files)
     results, message, taken = map(table, files)
     assert {row["capture"] for row in taken} == {row["capture"] for row in results}
-    assert {row["kind"] for row in message} == {"Kept", "Matched", "VisitNoted"}
+    assert {row["kind"] for row in message} == {"Kept", "ListStored", "VisitNoted"}
     (note,) = [row for row in message if row["kind"] == "VisitNoted"]
     assert (note["text"], note["operator"], note["reason"]) == (
         "note: Hail in the night.",

@@ -16,13 +16,12 @@ from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer, write_calibration, write_pairs
 from support.recordings import read_frames, read_video_info, write_video
-from support.requests import apply, do, one_more
+from support.requests import apply
 from support.requests import on as with_number
 from support.screens import LARGE, AppDriver, drive
 
 from fieldcam.errors import ExitCode
-from fieldcam.season.commands.fruitlets import enter_size
-from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
@@ -221,18 +220,14 @@ def test_correction_of_a_withdrawn_fruit_does_not_pass_to_another(
     command: Command, days: tuple[Path, Path]
 ) -> None:
     command.run(days[0], "--block", "North")
-    season = command.load()
-    seen_at, *_ = season.locate_refs(season.load_list(17, FIRST).fruitlets[0].refs)
     with open_store(command.data) as store:
-        visit = season.visits[FIRST].ids[0]
-        size = events.Calipered(
-            visit, 17, number=1, seen_at=seen_at, diameter_mm=14, overrides=True
-        )
-        store.append(size)
+        visit = OpenVisit(store, store.choose_season("North").visits[FIRST].ids[0])
+        apply(visit, with_number(1, remove, tag_id=17))
+    count = len(command.load().load_list(17, FIRST).fruitlets) + 1
     assert command.run(days[0], "--withdraw")["withdrawn"][0]["corrections"] == 1
     (days[1] / str(SECOND)).rename(days[1] / str(FIRST))
     command.run(days[1], "--block", "North")
-    assert command.query("SELECT DISTINCT round(diameter_mm) FROM fruitlets") == [(9,)]
+    assert command.load().load_list(17, FIRST).present == count
 
 
 def test_withdrawal_counts_on_a_laptop_that_worked_on_the_import(
@@ -386,22 +381,6 @@ def test_import_of_version_0_5_0_is_recognized_and_withdrawn(
     assert "not imported" in old.refuse(videos[1], "--withdraw")
     old.run(videos[0], "--withdraw")
     assert (old.load().captures, old.load().visits, old.load().route) == ({}, {}, ())
-
-
-def test_sizes_by_hand_go_with_the_last_view_of_their_scan(
-    command: Command, days: tuple[Path, Path]
-) -> None:
-    for each in days:
-        command.run(each, "--block", "North")
-    with open_store(command.data) as store:
-        visit = OpenVisit(store, store.choose_season("North").visits[SECOND].ids[0])
-        apply(visit, do(go_to, 17))
-        for request in (with_number(1, enter_size, 1, 9.5), one_more(6.5)):
-            apply(visit, request)
-    (withdrawn,) = command.run(days[1], "--withdraw")["withdrawn"]
-    assert withdrawn["corrections"] == 2
-    command.run(days[1], "--block", "North", "--replace")
-    assert command.query("SELECT * FROM fruitlets WHERE measured_by = 'calipers'") == []
 
 
 def test_withdrawal_from_another_block_is_refused(

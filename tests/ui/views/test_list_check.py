@@ -16,7 +16,14 @@ from support.requests import apply, do, on, one_more
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import Pick, ShownList, add_outline, confirm_list, remove
+from fieldcam.season.commands.checks import (
+    Pick,
+    ShownList,
+    add_outline,
+    confirm_list,
+    match,
+    remove,
+)
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import step
@@ -39,7 +46,6 @@ from fieldcam.types import (
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
-from fieldcam.ui.views.check.matching import match
 from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.walk.messages import Measured
 
@@ -454,10 +460,9 @@ def test_confirmed_list_is_locked_until_it_is_reopened(made: StoredWalk) -> None
     visit = scan(made, 4, [*later(ring()), STRAGGLER])
     check = open_check(visit)
     check.press(Control.CONFIRM)
-    for request in on(1, remove), one_more(), one_more(8.0), do(retake):
+    for request in on(1, remove), one_more(), on(1, match, 2), do(retake):
         with pytest.raises(CommandRefusedError):
             apply(visit, request)
-    apply(visit, on(1, match, 2))  # Matching by hand changes no member.
     tap_sphere(check, STRAGGLER)
     assert check.labels == ["Reopen"] and check.listed.present == 6
     check.press(Control.REOPEN)

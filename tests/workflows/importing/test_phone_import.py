@@ -3,6 +3,7 @@
 import csv
 import json
 from collections import Counter
+from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -12,14 +13,16 @@ from support.checking import open_check
 from support.cli import run
 from support.phones import BLOCK, PhoneSeason, encode, list_true_sizes_mm, read_loop
 from support.recordings import read_frames
+from support.requests import apply, do
 from support.sync import Laptop, content, give_each_folder_its_disk
 
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
-from fieldcam.storage.journal.events import BlockCreated, Calipered, SettingChanged
+from fieldcam.storage.journal.events import BlockCreated, SettingChanged
 from fieldcam.storage.store.store import open_store
 from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
@@ -76,8 +79,11 @@ def test_rate_between_a_phone_and_calipers_gets_a_warning(
     phone_season: PhoneSeason, tmp_path: Path
 ) -> None:
     with open_store(phone_season.copy(tmp_path)) as store:
-        visit = store.ensure_visit(store.ensure_block(BlockCreated(BLOCK)), DAYS[1])
-        store.append(Calipered(visit, 8, number=1, diameter_mm=14.0, overrides=True))
+        block = store.ensure_block(BlockCreated(BLOCK))
+        visit = OpenVisit(store, store.ensure_visit(block, DAYS[1] + timedelta(4)))
+        apply(visit, do(open_cluster, 8))
+        for row in visit.now.load_list(8).missing:
+            apply(visit, do(enter_caliper, (row.last_mm or 9) + 3), is_approved=True)
         problems = forecast_block(store.choose_season(BLOCK)).report.problems
     assert WarningCode.MIXED_INSTRUMENTS in [each.code for each in problems]
 

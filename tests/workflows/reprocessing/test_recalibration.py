@@ -22,7 +22,6 @@ from fieldcam._version import __version__
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.checks import Pick, add_outline, remove
-from fieldcam.season.commands.fruitlets import enter_size
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import check_records
 from fieldcam.storage.journal.events import Exclusion, PassExcluded
@@ -190,13 +189,12 @@ def test_statements_stay_with_their_fruit_and_undo_restores_all(
     farm.store.save_calibration(farm.wrong.read_bytes())  # A walk stores the one that it uses.
     farm.scan(has_calibration)
     farm.outline(farm.wrong)
-    enter_size(farm.visit, pick(1), 7, 12.5)
     remove(farm.visit, pick(2))
     before = farm.list_sizes()
-    assert before == scaled(3, 4, 5, by=SCALE) | {7: 12.5}
+    assert before == scaled(1, 3, 4, 5, by=SCALE)
     done = farm.correct()
     assert (done["changed"], done["unmatched"], done["unmeasured"]) == (3, [], [])
-    assert farm.list_sizes() == scaled(3, 4, 5) | {7: 12.5}
+    assert farm.list_sizes() == scaled(1, 3, 4, 5)
     name = farm.store.save_calibration(farm.right.read_bytes()).name
     assert select(farm.store, "SELECT DISTINCT calibration FROM captures") == [(name,)]
     assert select(farm.store, "SELECT round(diameter_mm, 3) FROM fruitlets WHERE number = 5") == [

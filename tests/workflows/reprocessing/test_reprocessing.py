@@ -82,7 +82,7 @@ def test_earlier_results_can_be_reactivated(store: Store) -> None:
 
 def test_fruitlet_annotations_carry_over(store: Store) -> None:
     visit = OpenVisit(store, StoredWalk(store).visit())
-    for request in (do(go_to, 11), on(2, remove), one_more(6.0)):
+    for request in (do(go_to, 11), on(2, remove), one_more()):
         apply(visit, request)
     reprocess_all(store)
     for config in (NEW, None, NEW):
@@ -90,7 +90,7 @@ def test_fruitlet_annotations_carry_over(store: Store) -> None:
     # Each capture had a confirmed number 4, which the new results lack.
     assert len(activation.unmatched) == 4
     rows = [(e.number, e.diameter_mm) for e in visit.now.load_list(11).fruitlets]
-    assert rows == [(1, 8.7), (3, 7.2), (4, None), (5, 6.0)]
+    assert rows == [(1, 8.7), (3, 7.2), (4, None), (5, None)]
     assert visit.now.load_list(11).needs_check  # No analysis takes a stored list's member away.
 
 

@@ -20,9 +20,8 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
-from fieldcam.season.commands.checks import Pick
+from fieldcam.season.commands.checks import Pick, match
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.fruitlets import match
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit

@@ -368,7 +368,7 @@ class CheckScreen(CheckingPage):
         assert shown is not None and self.state is not None
         season = self.state.season
         if (count := season.get_scan(shown.tag_id, shown.day).count) is not None:
-            return f"Fruitlets ({count.fruitlets} counted)"
+            return f"Fruitlets ({count} counted)"
         if shown.listed.used and shown.tag_id in season.choose_clusters_to_count(shown.day):
             return "Fruitlets (# to count)"
         return "Fruitlets"

@@ -17,7 +17,7 @@ from fieldcam.types.results import PointPx
 from fieldcam.ui.views import check_text as text
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.check.browser import PhotoBrowser, Target
-from fieldcam.ui.views.check.matching import Matching, can_match
+from fieldcam.ui.views.check.matching import Matching
 from fieldcam.ui.views.check.measuring import HandMeasurement
 from fieldcam.ui.views.check.view import Action, CheckView, Control
 from fieldcam.ui.views.sketch import list_unlisted
@@ -95,7 +95,7 @@ class ListCheck:
         listed = self._browser.listed
         if (row := listed.find(number)) is None:
             return
-        if can_match(row, listed):
+        if checks.can_match(row, listed):
             self._matching.begin(row)
             self._step = self._matching
         else:
@@ -228,7 +228,9 @@ class ListCheck:
             rare += bare
         elif listed.present or not self._is_at_tree:
             others += bare
-        uncertain = [row for row in listed.fruitlets if row.is_uncertain and can_match(row, listed)]
+        uncertain = [
+            row for row in listed.fruitlets if row.is_uncertain and checks.can_match(row, listed)
+        ]
         if uncertain:
             rare.append(self._offer_match(uncertain[0]))
         center_px, _ = self._browser.window
@@ -303,7 +305,7 @@ class ListCheck:
             )
             if row.refs and not self._browser.photo.capture.taken.is_phone:
                 actions.append(Action(Control.MEASURE, "Measure", partial(self._measure_row, row)))
-            if can_match(row, self._browser.listed):
+            if checks.can_match(row, self._browser.listed):
                 actions.append(self._offer_match(row))
         else:
             sentence = "It was not found. If the photo shows it, tap it there."

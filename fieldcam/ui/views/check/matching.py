@@ -4,26 +4,13 @@ from dataclasses import replace
 from functools import partial
 
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.season.commands import fruitlets
-from fieldcam.season.commands.checks import Pick
-from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.season.commands.checks import match
 from fieldcam.types import DetectionRef
-from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.types.results import PointPx, find_tapped
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.check.browser import PhotoBrowser
 from fieldcam.ui.views.check.view import Action, Candidates, CheckView, Control, SendCommand
-
-
-def match(visit: OpenVisit, pick: Pick, earlier: int | None) -> str:
-    """Match a photographed fruitlet with an earlier one, or with none."""
-    return fruitlets.match(visit, pick, earlier or 0)
-
-
-def can_match(row: ListedFruitlet, listed: FruitletList) -> bool:
-    """Return whether a row is photographed, on an open list that continues an earlier one."""
-    is_open = not (listed.is_confirmed or listed.is_link_in_doubt)
-    return is_open and bool(row.refs) and listed.count_before is not None
 
 
 class Matching:
