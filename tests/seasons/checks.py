@@ -7,7 +7,8 @@ Each message starts with the number of its invariant:
 3. A good loop around a cluster that is to do measures it.
 4. Repaired lists hold the true fruitlets, the crop load is that of the lists, and advice is right.
 5. The screen's state, the SQL tables and the forecast agree, and so do the crews.
-6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
+6. Walking on, a restart, a sync, an unusable photo, a withdrawn pass and a caliper sheet beside
+   photos change no list.
 7. A confirmation changes no member and no count, and adds no fall that its button did not name.
    An answer about two visits drops only one of them, and a stray touch can be taken back.
 8. Neither a new analysis nor the check of another visit changes a stored list's members.
@@ -205,12 +206,7 @@ def _check_rows(
             error_mm = abs(row.diameter_mm - fruit.get_size_mm(day))
             if error_mm > MAX_SIZE_ERROR_MM:
                 orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
-            # Until somebody answers the list's question, this row may repeat another.
-            if row.may_be is None:
-                sized.append(fruit)
-            else:
-                assert listed.needs_check, f"5: tag {tag_id} hides a possible duplicate"
-                sized += [] if _is_shown(orchard, season, tag_id, day, fruit) else [fruit]
+            sized.append(fruit)
     on_tree = set(orchard.list_fruit(tag_id, day))
     if not on_tree - orchard.hidden.get((tag_id, day), set()) <= set(sized):
         orchard.record_error(TrackerError.MISSED_FRUIT, tag_id, day, f"3: {problem}")
@@ -230,11 +226,6 @@ def _check_size(season: StoredSeason, row: ListedFruitlet) -> None:
     assert min(sizes_mm) - 1e-3 <= row.diameter_mm <= max(sizes_mm) + 1e-3, problem
     if max(sizes_mm) - min(sizes_mm) < 2 * SD_MM:  # None of them is an outlier.
         assert row.diameter_mm == pytest.approx(fmean(sizes_mm), abs=0.5 * SD_MM), problem
-
-
-def _is_shown(orchard: Orchard, season: StoredSeason, tag_id: int, day: date, fruit: Fruit) -> bool:
-    rows = (row for row in season.load_list(tag_id, day).fruitlets if row.refs)
-    return any(identify(orchard, season, tag_id, day, row) == fruit for row in rows)
 
 
 def _check_rates(orchard: Orchard, season: StoredSeason, tag_id: int) -> None:

@@ -1,4 +1,7 @@
-"""The crews of a simulated season. They make mistakes, but answer truly when they look."""
+"""The crews of a simulated season. They make mistakes, but answer truly when they look.
+
+They change a list only with the buttons that its check offers.
+"""
 
 import math
 import re
@@ -28,16 +31,14 @@ from fieldcam.season.commands import (
     calipers,
     captures,
     counts,
-    fruitlets,
     navigation,
     undo,
 )
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
-from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Answer
+from fieldcam.types import Answer, SizeSource
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ScanOutcome
 from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
@@ -212,6 +213,8 @@ class Crew:
             self._unanswered.append(tag_id)
         else:
             self._answer(tag_id, self.works_at_tree)
+        if self.orchard.happens(Behavior.SHEET_BESIDE_PHOTOS, 0.5):
+            self._check_with_calipers(tag_id)
 
     def end_day(self) -> None:
         """Give the postponed answers, and close the app."""
@@ -280,37 +283,28 @@ class Crew:
             ):
                 self.orchard.expected[tag_id, self.day] = Expected.BARE
 
-    def mistype(self, tag_id: int) -> Pick | None:
-        """Enter a size that is 2 mm too large on a repaired list, and return its row, if any."""
-        rows = [row for row in self._load_list(tag_id).fruitlets if row.refs and row.diameter_mm]
-        pick = None
-        if rows and (tag_id, self.day) in self.orchard.repaired:
+    def mistype(self, tag_id: int) -> tuple[int, float] | None:
+        """Make a size on a caliper sheet 2 mm too large, and return its number and true size."""
+        listed = self._load_list(tag_id)
+        rows = [row for row in listed.fruitlets if row.source is SizeSource.CALIPERS]
+        mistyped = None
+        if rows and (true_mm := rows[0].diameter_mm):
             self.tell(tag_id, "mistypes a size")
-            pick = Pick.of(tag_id, self.day, rows[0])
-            self.command(fruitlets.enter_size, pick, pick.number, (rows[0].diameter_mm or 0) + 2)
+            self.enter_on_sheet(tag_id, rows[0].number, true_mm + 2)
+            mistyped = rows[0].number, true_mm
         self.quit()
-        return pick
+        return mistyped
 
-    def enter_true_size(self, pick: Pick) -> None:
-        """Replace the size of a photographed fruitlet with a caliper reading."""
-        fruit = self._identify(pick.tag_id, pick.day, pick.number)
-        assert fruit is not None
-        self.command(fruitlets.enter_size, pick, pick.number, fruit.get_size_mm(pick.day))
-        sized = self._load_list(pick.tag_id).find(pick.number)
-        assert sized and fruit.has_size(sized.diameter_mm, pick.day), "4: a size was ignored"
+    def enter_on_sheet(self, tag_id: int, number: int | None, value: float | Answer) -> None:
+        self.command(navigation.go_to, tag_id)
+        self.command(calipers.enter_caliper, value, number)
 
-    def answer_after_sync(self, shared_tag_id: int) -> None:
-        """Answer the questions that another crew's photos have raised, and check a shared list.
-
-        A glance can raise one at any cluster, by showing a fruitlet that was added by hand.
-        """
-        for tag_id in self.orchard.clusters:
-            rows = self._load_list(tag_id).fruitlets
-            is_changed = tag_id == shared_tag_id or any(row.may_be for row in rows)
-            if is_changed and (tag_id, self.day) in self.orchard.repaired:
-                self.orchard.repaired.remove((tag_id, self.day))
-                if self.orchard.rng.random() < 0.5:
-                    self._answer(tag_id)
+    def answer_after_sync(self, tag_id: int) -> None:
+        """Perhaps check a list again, to which another crew's photos have been added."""
+        if (tag_id, self.day) in self.orchard.repaired:
+            self.orchard.repaired.remove((tag_id, self.day))
+            if self.orchard.rng.random() < 0.5:
+                self._answer(tag_id)
         self.quit()
 
     def _load_list(self, tag_id: int) -> FruitletList:
@@ -349,8 +343,6 @@ class Crew:
         orchard.repaired.add((tag_id, self.day))
         if not on_tree:
             orchard.expected[tag_id, self.day] = Expected.BARE
-        elif orchard.happens(Behavior.SIZE_BY_HAND, 0.5):
-            self._replace_size(tag_id)
 
     def _check_list(self, check: Checker, tag_id: int) -> None:
         orchard = self.orchard
@@ -428,11 +420,19 @@ class Crew:
             self.command(undo.undo_in_cluster, tag_id)
         assert read_lists(self.load_season(), tag_id) == before, "7: a touch changed the list"
 
-    def _replace_size(self, tag_id: int) -> None:
-        """Enter the true size of one photographed fruitlet."""
+    def _check_with_calipers(self, tag_id: int) -> None:
+        """Fill in the sheet of a measured scan, in an order that is not that of its list."""
         self.walk.deliver_results()
-        if rows := [row for row in self._load_list(tag_id).fruitlets if row.refs]:
-            self.enter_true_size(Pick.of(tag_id, self.day, self.orchard.rng.choice(rows)))
+        fruit = self.orchard.list_fruit(tag_id, self.day)
+        if not (fruit and self._is_measured(tag_id)):
+            return
+        self.orchard.rng.shuffle(fruit)
+        with self.changing_nothing(tag_id, "fills in a sheet beside its photos"):
+            values: list[float | Answer] = [one.get_size_mm(self.day) for one in fruit]
+            rows = load_caliper_sheet(self.load_season(), tag_id, self.day).rows
+            values += [Answer.FALLEN] * (sum(row.is_open for row in rows) - len(values))
+            for value in values:
+                self.enter_on_sheet(tag_id, None, value)
 
     def _shows_own_fruit(self, tag_id: int) -> bool:
         listed = self._load_list(tag_id)
@@ -451,7 +451,7 @@ class Crew:
             before = read_lists(self.load_season(), tag_id)
             if (correct := self._find_correction(check, tag_id)) is None:
                 return
-            if check.listed.is_confirmed and correct.func != self._match:
+            if check.listed.is_confirmed:
                 check.press(Control.REOPEN)
             else:
                 correct()
@@ -490,51 +490,40 @@ class Crew:
                 row for row in listed.fruitlets if row.refs and shown[row.number] not in unlisted
             ]
             return partial(check.remove, strays[0].number) if strays else None
-        for row in listed.fruitlets:
-            if row.may_be is not None and shown[row.may_be] == shown[row.number]:
-                other = listed.find(row.may_be)
-                assert other is not None
-                return partial(
-                    self.command, fruitlets.match, Pick.of(tag_id, self.day, other), row.number
-                )
         earlier = {row.number: self.recognize(tag_id, row.number) for row in listed.fruitlets}
-        # Rows with a size come first, because matching them may explain a missing one.
-        for row in sorted(listed.fruitlets, key=lambda row: row.diameter_mm is None):
-            pick = Pick.of(tag_id, self.day, row)
+        nameless = []
+        # Photographed rows come first, because matching them may explain a missing one.
+        for row in sorted(listed.fruitlets, key=lambda row: not row.refs):
             fruit = shown[row.number] or earlier[row.number]
-            number = next((key for key in earlier if earlier[key] == fruit), 0)
+            number = next((key for key in earlier if earlier[key] == fruit), None)
             is_mismatched = earlier[row.number] != fruit and (number or earlier[row.number])
-            is_uncertain = row.is_uncertain and not (row.entry_number or listed.ambiguity)
+            is_guess = row.is_uncertain and row.confidence < 1 and not listed.ambiguity
             if row.refs and fruit not in self.orchard.clusters[tag_id]:
                 return partial(check.remove, row.number)
-            if row.refs and is_mismatched:
-                return partial(self._match, pick, number)
-            if row.refs and is_uncertain:
-                return partial(self._match, pick, row.number)
-            if fruit in unlisted and not (row.diameter_mm or row.answer):
-                return partial(self._report_hidden, check, fruit, pick)
+            if row.refs and (is_mismatched or is_guess):
+                return partial(check.match, row.number, number)
+            if fruit in unlisted and not row.is_present:
+                return partial(self._report_hidden, check, fruit, row.number)
+            if fruit is None and row.is_listed:
+                nameless.append(row)
             unlisted = [other for other in unlisted if other != fruit]
-        if not unlisted:
-            return None
-        return partial(
-            self._report_hidden, check, unlisted[0], Pick(tag_id, self.day, listed.next_number)
-        )
+        # Nobody has seen these rows' fruit in a photo, so only their number can be right.
+        hidden = [row for row in nameless if row.is_present]
+        if len(hidden) > len(unlisted):
+            return partial(check.remove, hidden[0].number)
+        if len(hidden) < len(unlisted):
+            missing = (row.number for row in nameless if not row.is_present)
+            return partial(self._report_hidden, check, unlisted[0], next(missing, None))
+        return None
 
-    def _match(self, pick: Pick, number: int) -> None:
-        self.command(fruitlets.match, pick, number)
-
-    def _report_hidden(self, check: Checker, fruit: Fruit, pick: Pick) -> None:
-        """Measure a fruitlet that was not detected, in the picture or with calipers, or keep it."""
-        rng = self.orchard.rng
-        size_mm = fruit.get_size_mm(self.day)
-        if rng.random() < 0.4 and self._measure_in_picture(check, fruit):
+    def _report_hidden(self, check: Checker, fruit: Fruit, number: int | None) -> None:
+        """Measure a fruitlet that was not detected in the picture, or say that it is hidden."""
+        if self.orchard.rng.random() < 0.4 and self._measure_in_picture(check, fruit):
             return
-        if check.listed.find(pick.number) is None:
-            self.command(fruitlets.add_by_hand, pick, size_mm)
-        elif self.orchard.is_large or rng.random() < 0.8:
-            self.command(fruitlets.enter_size, pick, pick.number, size_mm)
+        if number is None:
+            check.add_hidden()
         else:
-            check.keep_hidden(pick.number)
+            check.keep_hidden(number)
 
     def _measure_in_picture(self, check: Checker, fruit: Fruit) -> bool:
         """Tap a fruit without a ring, and fit a circle if the network fails. Return if possible."""
@@ -829,7 +818,6 @@ class WalkingCrew(Crew):
         entries: list[tuple[float | Answer, int | None]] = []
         for row in load_caliper_sheet(self.walk.state.season, tag_id, self.day).rows[:-1]:
             fruit = self.recognize(tag_id, row.number)
-            fruit = fruit or self._identify(tag_id, self.day, row.number)
             if fruit in left:
                 left.remove(fruit)
                 entries.append((fruit.get_size_mm(self.day), row.number))
@@ -837,8 +825,7 @@ class WalkingCrew(Crew):
                 entries.append((Answer.FALLEN, row.number))
         entries += [(fruit.get_size_mm(self.day), None) for fruit in left]
         for value, number in entries:
-            self.command(navigation.go_to, tag_id)
-            self.command(calipers.enter_caliper, value, number)
+            self.enter_on_sheet(tag_id, number, value)
         self._give_at(tag_id, calipers.finish_calipers)
         self.orchard.expected[tag_id, self.day] = Expected.MEASURED
         self.orchard.repaired.add((tag_id, self.day))

@@ -48,8 +48,8 @@ class Behavior(Enum):
     """This includes Redo, and stray touches on the picture."""
     COUNT = auto()
     CALIPERS = auto()
-    SIZE_BY_HAND = auto()
-    """The crew replaces one of the camera's sizes with a caliper reading."""
+    SHEET_BESIDE_PHOTOS = auto()
+    """The crew checks the camera with calipers, under its own numbers."""
     LATE_ANSWER = auto()
     NO_ANSWER = auto()
     NO_QUESTION_ANSWERED = auto()

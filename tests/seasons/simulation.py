@@ -137,7 +137,7 @@ def _work(
         mistyped = crews[1].mistype(tags[1]) if has_typo else None
         _sync(crews, inbox)
         if mistyped is not None:
-            crews[0].enter_true_size(mistyped)
+            crews[0].enter_on_sheet(tags[1], *mistyped)
         crews[0].answer_after_sync(tags[0])
     crews[0].work_at_office()
     if len(crews) > 1:

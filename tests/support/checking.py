@@ -88,6 +88,23 @@ class Checker:
         self.select(number)
         return self.press(Control.REMOVE)
 
+    def match(self, number: int, earlier: int | None) -> CheckView:
+        """Say which earlier fruitlet a photographed one is or, for None, that it is new."""
+        self.select(number)
+        self.press(Control.MATCH)
+        if earlier is None:
+            return self.press(Control.DENY)
+        self.select(earlier)
+        return self.press(Control.CONFIRM)
+
+    def add_hidden(self) -> CheckView:
+        """Say that one more fruitlet is on the tree, which no list has had."""
+        count = len(self.listed.fruitlets)
+        self.press(Control.HIDDEN)
+        if len(self.listed.fruitlets) == count:  # It asks whether a missing one is meant.
+            self.press(Control.CONFIRM)
+        return self.view
+
     def keep_hidden(self, number: int) -> CheckView:
         self.press(Control.HIDDEN)
         return self.select(number)
