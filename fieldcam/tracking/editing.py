@@ -120,7 +120,7 @@ class EditableList:
         """Take a row off the list. An earlier fruitlet is then missing."""
         checked = self._snapshot()
         rows = tuple(other for other in checked.rows if other.number != row.number)
-        removed = checked.removed + self._locate(row.refs)
+        removed = (*checked.removed, CheckedRow(row.number, self._locate(row.refs)))
         return self._store(replace(checked, rows=rows, removed=removed))
 
     def match(self, row: ListedFruitlet, earlier: ListedFruitlet | None) -> Self:
@@ -152,8 +152,7 @@ class EditableList:
         row = CheckedRow(self.listed.next_number, is_added=True)
         if missing is not None:
             row = replace(row, number=missing.number, earlier=self._locate(missing.earlier_refs))
-        last_view = checked.views[-1]
-        return self._store(replace(checked, rows=(*checked.rows, row), search_after=last_view))
+        return self._store(replace(checked, rows=(*checked.rows, row)))
 
     def confirm(self, is_at_tree: bool) -> Self:
         """Say that the rows are the cluster's and, at the tree, that the missing ones fell.
@@ -177,7 +176,7 @@ class EditableList:
         if is_whole:
             checked = replace(checked, counted=present)
         if Disagreement.GAINED_FRUIT in self.listed.disagreements:
-            checked = replace(checked, accepted_gain=self._count_new_rows())
+            checked = _accept(checked, [row for row in self.listed.fruitlets if row.is_gained])
         is_complete = checked.counted == present or self.scan.checked.is_bare
         confirmation = Confirmation.COMPLETE if is_complete else Confirmation.MEMBERS
         checked = replace(checked, confirmation=confirmation, missing=tuple(missing))
@@ -185,9 +184,7 @@ class EditableList:
 
     def confirm_none(self, is_bare: bool) -> Self:
         """Say that none of the fruit in the views is the cluster's, and whether it has none."""
-        checked = replace(
-            self._snapshot(), rows=(), missing=(), is_other_cluster=False, accepted_gain=None
-        )
+        checked = replace(self._snapshot(), rows=(), missing=(), is_other_cluster=False)
         confirmation = Confirmation.COMPLETE if is_bare else Confirmation.MEMBERS
         return self._store(replace(checked, confirmation=confirmation))
 
@@ -202,7 +199,7 @@ class EditableList:
             stored = self.scan.checked
             checked = replace(checked, confirmation=stored.confirmation, missing=stored.missing)
         if self.listed.ambiguity is Ambiguity.AFTER_BARE:
-            checked = replace(checked, accepted_gain=self._count_new_rows())
+            checked = _accept(checked, self.listed.fruitlets)
         return self._store(checked)
 
     def mark_other_cluster(self) -> Self:
@@ -211,18 +208,12 @@ class EditableList:
         rows = tuple(replace(row, is_added=False, match=None) for row in checked.rows)
         return self._store(replace(checked, rows=rows, same_cluster=(), is_other_cluster=True))
 
-    def _count_new_rows(self) -> int:
-        """Count the fruitlets on the tree that the last known visit did not see there."""
-        were_present = Presence.SIZED, Presence.SEEN
-        return sum(
-            row.is_present and row.before not in were_present for row in self.listed.fruitlets
-        )
-
     def _snapshot(self) -> CheckedList:
         """Return the list as it is shown, but unconfirmed."""
         scan = self.scan
         _, stored = locate_rows(fuse_views(scan.views), scan)
         by_refs = {landmark.refs: row for landmark, row in stored.items()}
+        accepted = {row.number for row in scan.checked.rows if row.is_accepted}
         rows = []
         falls = []
         for row in self.listed.fruitlets:
@@ -231,15 +222,14 @@ class EditableList:
                 before = by_refs.get(row.refs, CheckedRow(is_added=scan.is_touched))
                 rows.append(replace(before, number=row.number, pixels=self._locate(row.refs)))
             elif row.presence is Presence.SEEN:
-                rows.append(CheckedRow(row.number, is_added=True, earlier=earlier))
+                hidden = CheckedRow(row.number, is_added=True, earlier=earlier)
+                rows.append(replace(hidden, is_accepted=row.number in accepted))
             elif row.is_fall_stated and not scan.is_bare:
                 falls.append(MissingRow(row.number, Absence.STATED_FALL, earlier))
-        numbers = (row.number for row in self.listed.fruitlets)
         return replace(
             scan.checked,
             views=tuple(view.id for view in scan.views if is_usable(view)),
             rows=tuple(rows),
-            last_number=max([scan.checked.last_number, *numbers]),
             confirmation=None,
             missing=tuple(falls),
         )
@@ -250,7 +240,7 @@ class EditableList:
         """Return a list with one more row. Rows that are of another cluster make way for it."""
         rows = () if checked.is_other_cluster else checked.rows
         added = CheckedRow(pixels=pixels, outline=outline, is_added=True)
-        removed = tuple(pixel for pixel in checked.removed if pixel not in pixels)
+        removed = tuple(row for row in checked.removed if set(row.pixels).isdisjoint(pixels))
         return replace(checked, rows=(*rows, added), removed=removed, is_other_cluster=False)
 
     def _store_addition(self, checked: CheckedList, ref: DetectionRef) -> Self:
@@ -282,3 +272,11 @@ class EditableList:
 
     def _locate(self, refs: Iterable[DetectionRef]) -> Pixels:
         return locate_refs((view for scan in self.scans for view in scan.views), refs)
+
+
+def _accept(checked: CheckedList, gained: Iterable[ListedFruitlet]) -> CheckedList:
+    numbers = {row.number for row in gained}
+    rows = (
+        replace(row, is_accepted=True) if row.number in numbers else row for row in checked.rows
+    )
+    return replace(checked, rows=tuple(rows))

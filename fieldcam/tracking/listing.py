@@ -151,7 +151,7 @@ def _add_steps(
     final_step = NextStep.CONFIRM if listed.needs_check else by_views
     sought = []
     usable_ids = [view.id for view in scan.views if is_usable(view)]
-    if usable_ids[-1:] == [scan.checked.search_after]:
+    if set(usable_ids) <= set(scan.checked.views):  # No view has looked for hidden fruit yet.
         sought = [row for row in rows if row.presence is Presence.SEEN and not row.refs]
     next_step = _choose_step(rows, scan.views, reconstruction, positions, by_views)
     if next_step is by_views:  # It needs no view, although it may need a check.
@@ -285,6 +285,7 @@ def _list_fruitlet(
         earlier_refs=tuple(ref for visit in earlier for ref in visit.refs),
         entry_number=today.entry_number,
         is_fall_stated=today.is_fall_stated,
+        is_gained=today.is_gained,
         source=source,
         confidence=today.sighting.confidence,
         expected=() if had_fallen and not showing else tuple(expected),

@@ -295,6 +295,8 @@ class _Statements:
     """Those of the `links` that a person made, and which are therefore certain."""
     hidden: list[_ActiveTrack] = field(default_factory=list)
     absences: dict[_ActiveTrack, Absence] = field(default_factory=dict)
+    accepted: set[_ActiveTrack] = field(default_factory=set)
+    """The fruitlets that a person accepted, although an earlier list had ruled them out."""
 
 
 @dataclass(slots=True, eq=False)
@@ -366,7 +368,7 @@ class _Tracker:
         self._add_unseen_rows(statements)
         self._apply_absences(statements, fits)
         self.ambiguity = self._find_ambiguity(fits)
-        self._check_gain()
+        self._check_gain(statements)
 
         self.history += ((scan, self.reconstruction),)
         tracks = self.build_tracking().tracks
@@ -430,6 +432,8 @@ class _Tracker:
                     track = self._start_track(row.number)
                     track.entered_as = row.number
                 statements.hidden.append(track)
+                if row.is_accepted:
+                    statements.accepted.add(track)
         for missing in self.scan.checked.missing:
             if (track := self._find_track(missing.number, missing.earlier)) is not None:
                 statements.absences[track] = missing.absence
@@ -500,8 +504,6 @@ class _Tracker:
         reconstruction = self.reconstruction
         if scan.contradicting_views:
             self.disagreements.add(Disagreement.OTHER_VIEWS)
-        if scan.checked.unlisted is None:
-            return
         known = set(find_refs(scan.views, scan.checked.unlisted))
         unlisted = (
             landmark for landmark in reconstruction.landmarks if landmark not in statements.rows
@@ -791,26 +793,26 @@ class _Tracker:
             return Ambiguity.MIXED_VIEWS
         return None
 
-    def _check_gain(self) -> None:
+    def _check_gain(self, statements: _Statements) -> None:
         """Report fruit that a complete list had ruled out, because none can appear."""
         scan = self.scan
-        present = (track for track in self.tracks if track.visits[scan.day].is_present)
-        new_count = sum(not track.was_present(scan.day) for track in present)
-        accepted_count = scan.checked.accepted_gain
-        is_accepted = accepted_count is not None and new_count <= accepted_count
-        if self.is_bare:
-            is_accepted = self._is_bare_lifted
+        accepted_refs = {
+            landmark.refs for landmark, row in statements.rows.items() if row.is_accepted
+        }
         gain = 0
         for track in self.tracks:
             *earlier, today = track.visits.values()
+            is_accepted = track in statements.accepted or today.refs in accepted_refs
+            if self.is_bare:
+                is_accepted = self._is_bare_lifted
+            was_hidden = bool(earlier) and earlier[-1].is_present and not earlier[-1].refs
             if today.is_present and (is_accepted or today.entry_number):
                 track.is_ruled_out = False
             elif today.is_present and (track.is_ruled_out or self.is_bare):
+                track.visits[scan.day] = replace(today, is_gained=True)
                 gain += 1
-            elif (
-                not today.is_present and earlier and earlier[-1].is_present and not earlier[-1].refs
-            ):
-                gain -= 1  # A fruitlet that was hidden may have moved too far to be recognized.
+            elif was_hidden and not today.is_present:
+                gain -= 1  # It may have moved too far to be recognized.
             if scan.is_complete:
                 track.is_ruled_out = not today.is_present
         self.has_complete_list |= scan.is_complete

@@ -190,7 +190,7 @@ class View:
     def with_list(self, checked: CheckedList) -> "View":
         """Return the view with the outlines and the removals of a list, and of no other."""
         view = self.with_outlines(checked.outlines)
-        removed = set(find_refs([view], checked.removed))
+        removed = set(find_refs([view], checked.removed_pixels))
         if not removed:
             return view
         for row in checked.rows:
@@ -355,6 +355,8 @@ class TrackedVisit:
     answer: Answer | None = None
     is_matched: bool = False
     """Whether a person said which earlier fruitlet it is, or that it is new."""
+    is_gained: bool = False
+    """As in `ListedFruitlet`."""
 
     @classmethod
     def from_entry(cls, entry: SheetEntry, confidence: float = 1.0) -> Self:

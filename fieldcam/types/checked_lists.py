@@ -70,6 +70,8 @@ class CheckedRow(msgspec.Struct, frozen=True, omit_defaults=True):
     """For a hidden fruitlet, the earlier detections of the row that a person called hidden."""
     match: Match | None = None
     """None leaves the match to the tracker."""
+    is_accepted: bool = False
+    """Whether a person accepted it, although an earlier list had ruled it out."""
 
 
 class Absence(StrEnum):
@@ -103,12 +105,10 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
     views: tuple[Id, ...] = ()
     """The usable views that it was made from."""
     rows: tuple[CheckedRow, ...] = ()
-    removed: Pixels = ()
-    """The detections that a person took off the list."""
-    unlisted: Pixels | None = None
-    """All other detections at that time, by which new fruit is recognized, or None if unknown."""
-    last_number: Annotated[int, Meta(ge=0, le=999)] = 0
-    """The highest number that the list has shown. No new row gets it, or a lower one."""
+    removed: tuple[CheckedRow, ...] = ()
+    """The rows that a person took off the list."""
+    unlisted: Pixels = ()
+    """All other detections that the person could see, by which new fruit is recognized."""
     confirmation: Confirmation | None = None
     missing: tuple[MissingRow, ...] = ()
     """The falls that a person stated and, on a confirmed list, its other absences."""
@@ -121,15 +121,23 @@ class CheckedList(msgspec.Struct, frozen=True, omit_defaults=True):
     """
     is_other_cluster: bool = False
     """Whether a person said that these rows are not the tag's cluster."""
-    accepted_gain: Annotated[int, Meta(ge=0)] | None = None
-    """If a person has accepted fruit that an earlier visit had ruled out, how many were new."""
-    search_after: Id | None = None
-    """The scan's last usable view when a fruitlet was called hidden. One more view looks for it."""
 
     @property
     def accepts_gain(self) -> bool:
         """Whether a person has accepted any fruit that an earlier visit had ruled out."""
-        return self.accepted_gain is not None
+        return any(row.is_accepted for row in self.rows)
+
+    @property
+    def removed_pixels(self) -> Pixels:
+        """The detections of the removed rows."""
+        return tuple(pixel for row in self.removed for pixel in row.pixels)
+
+    @property
+    def last_number(self) -> int:
+        """The highest number that it names. No new row gets it, or a lower one."""
+        numbers = [row.number or 0 for row in self.rows + self.removed]
+        numbers += [row.number for row in self.missing]
+        return max(numbers, default=0)
 
     @property
     def is_bare(self) -> bool:

@@ -192,7 +192,7 @@ def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyz
     if capture.tag_id is None:
         return False
     scan = season.get_scan(capture.tag_id, capture.day)
-    pixels = list(scan.checked.removed)
+    pixels = list(scan.checked.removed_pixels)
     for row in scan.checked.rows:
         pixels += row.pixels
     view = View(

@@ -27,18 +27,15 @@ def build_later_list(earlier: EntryId, view: EntryId) -> CheckedList:
     return CheckedList(
         views=(view,),
         rows=(
-            CheckedRow(1, ((view, (100, 100)),)),
+            CheckedRow(1, ((view, (100, 100)),), is_accepted=True),
             CheckedRow(2, ((view, (130, 100)),), match=Match(2, ((earlier, (130, 100)),))),
             CheckedRow(3, earlier=((earlier, (160, 100)),)),
         ),
         unlisted=((view, (160, 100)), (view, (190, 100))),
-        last_number=5,
         confirmation=Confirmation.COMPLETE,
         missing=(MissingRow(4, Absence.STATED_FALL, ((earlier, (190, 100)),)),),
         counted=3,
         same_cluster=((earlier, (100, 100)), (view, (100, 100))),
-        accepted_gain=0,
-        search_after=view,
     )
 
 
@@ -53,7 +50,7 @@ def add_every_kind(walk: StoredWalk) -> None:
     calibration = store.save_calibration(b"a calibration")
     rows = (CheckedRow(1, ((other, (130, 100)),), is_added=True),)
     checked = CheckedList(
-        (other,), rows, ((other, (100, 100)),), confirmation=Confirmation.COMPLETE
+        (other,), rows, (CheckedRow(2, ((other, (100, 100)),)),), confirmation=Confirmation.COMPLETE
     )
     for event in (
         e.SignedIn(),
