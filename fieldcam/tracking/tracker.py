@@ -223,7 +223,7 @@ class _ActiveTrack:
     entered_as: int | None = None
     """The number under which a person last listed it without a photo: as hidden, or on a sheet."""
     is_ruled_out: bool = False
-    """Whether the last complete list lacked it, and nobody has accepted it since."""
+    """Whether an earlier list ruled it out, and nobody has accepted it since."""
 
     @property
     def refs(self) -> list[DetectionRef]:
@@ -310,7 +310,7 @@ class _Tracker:
     history: tuple[tuple[ScanInput, Reconstruction], ...] = ()
     """The scans that were added, each with its reconstruction."""
     is_bare: bool = False
-    has_complete_list: bool = False
+    rules_out_new_fruit: bool = False
 
     # These are about the latest scan.
     scan: ScanInput = field(default=ScanInput(date.min, ()))
@@ -407,7 +407,7 @@ class _Tracker:
         if number is None or self._get_track(number) is not None:
             used = self.used_numbers
             number = next(candidate for candidate in count(1) if candidate not in used)
-        self.tracks.append(_ActiveTrack(number, is_ruled_out=self.has_complete_list))
+        self.tracks.append(_ActiveTrack(number, is_ruled_out=self.rules_out_new_fruit))
         return self.tracks[-1]
 
     def _locate_statements(self, rows: dict[Landmark, CheckedRow]) -> _Statements:
@@ -794,8 +794,13 @@ class _Tracker:
         return None
 
     def _check_gain(self, statements: _Statements) -> None:
-        """Report fruit that a complete list had ruled out, because none can appear."""
+        """Report fruit that an earlier list had ruled out, because none can appear.
+
+        A complete list rules out all that it lacks. One with a removed fruit rules out any new
+        fruit too, because that may be the removed one, which no track follows.
+        """
         scan = self.scan
+        removed = {row.number for row in scan.checked.removed if row.pixels}
         accepted_refs = {
             landmark.refs for landmark, row in statements.rows.items() if row.is_accepted
         }
@@ -813,9 +818,9 @@ class _Tracker:
                 gain += 1
             elif was_hidden and not today.is_present:
                 gain -= 1  # It may have moved too far to be recognized.
-            if scan.is_complete:
+            if scan.is_complete or track.number in removed:
                 track.is_ruled_out = not today.is_present
-        self.has_complete_list |= scan.is_complete
+        self.rules_out_new_fruit |= scan.is_complete or bool(removed)
         if gain > 0:
             self.disagreements.add(Disagreement.GAINED_FRUIT)
 

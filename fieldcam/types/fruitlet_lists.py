@@ -97,7 +97,7 @@ class Disagreement(StrEnum):
     NEW_ABSENCE = "new_absence"
     """A fruitlet of an earlier visit is missing, which the confirmed list did not show."""
     GAINED_FRUIT = "gained_fruit"
-    """It has fruit that an earlier list, which was confirmed at the tree, ruled out."""
+    """It has fruit that an earlier list ruled out, by a confirmation at the tree or a removal."""
     CALIPERS = "calipers"
     """An entry of its caliper sheet cannot be tied to the fruit of the earlier photos."""
 

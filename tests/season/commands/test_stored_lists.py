@@ -375,6 +375,20 @@ def test_confirming_again_at_the_office_keeps_what_the_tree_ruled_out(ann: Crew)
     assert ann.load(4).needs_check
 
 
+@pytest.mark.parametrize("removed_on", [0, 4])
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_fruit_that_was_removed_at_the_office_does_not_return_without_a_check(
+    ann: Crew, removed_on: int, is_confirmed: bool
+) -> None:
+    for day in DAYS:
+        ann.circle(day, OWN)
+    ann.check(removed_on).remove(2)
+    ann.check(removed_on).press(*[Control.CONFIRM] * is_confirmed)
+    assert ann.load(removed_on + 4).disagreements == ("gained_fruit",)
+    ann.check(removed_on + 4).press(Control.CONFIRM)
+    assert not (ann.load(removed_on + 4).needs_check or ann.load(8).needs_check)
+
+
 def test_accepted_gain_does_not_cover_another_fruit(ann: Crew) -> None:
     ann.circle(0, OWN[:4])
     ann.check(0, is_at_tree=True).press(Control.CONFIRM)
