@@ -15,28 +15,59 @@ withdrawing one leaves the scan as it was before. Each pass is compared with tho
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass
 
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Statement
 from fieldcam.storage.journal.season import Capture, Scan, group_by_pass
 from fieldcam.tracking.tracks import View
 from fieldcam.types import EntryId
+from fieldcam.types.checked_lists import UNTOUCHED, CheckedList
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Attempt:
+    """The captures of a scan that its list is made from."""
+
+    scan: Scan
+    captures: Sequence[Capture]
+    """Some of the scan's views, with all of its active captures that have no result."""
+    contradicting_views: int = 0
+    """The number of later views that were left out, because they show other fruit."""
+
+    @property
+    def checked(self) -> CheckedList:
+        """The scan's stored list, unless a new pass has replaced its views. A bare one stays."""
+        checked = self.scan.checked
+        has_its_views = {capture.id for capture in self.captures}.issuperset(checked.views)
+        return checked if has_its_views or checked.is_bare else UNTOUCHED
+
+    @property
+    def has_replaced_list(self) -> bool:
+        """Whether a new pass or a withdrawal has dropped a person's list, and no edit followed."""
+        scan = self.scan
+        last = scan.facts.last(events.ListStored) or scan.withdrawn_list
+        if last is None or self.checked is not UNTOUCHED:
+            return False
+        if last.checked.is_other_cluster or not (last.checked.rows or last.checked.is_bare):
+            return False  # It said that it was no list of this cluster.
+        set_aside = {capture.id for capture in scan.captures if capture not in scan.active}
+        return set_aside.isdisjoint(last.checked.views)
 
 
 def choose_attempt(
-    scan: Scan, views: Mapping[EntryId, View], is_measured: Callable[[Scan], bool]
-) -> Scan:
-    """Return a scan whose `views` are only those of its current attempt.
+    scan: Scan, views: Mapping[EntryId, View], is_measured: Callable[[Attempt], bool]
+) -> Attempt:
+    """Return a scan's current attempt.
 
     Args:
         scan: The scan, with all of its passes.
         views: Its loaded views by ID, without unreadable ones.
-        is_measured: Returns whether a scan's views alone measure the cluster.
+        is_measured: Returns whether an attempt's views alone measure the cluster.
     """
     passes = group_by_pass(capture for capture in scan.views if capture.id in views)
     if len(passes) < 2:
-        return scan
+        return Attempt(scan, scan.active)
     if (stored := scan.stored_list) is not None:
         passes = _regroup(passes, stored)
     from fieldcam.tracking.fusion import is_usable, select_fitting_views  # This loads SciPy.
@@ -63,7 +94,7 @@ def choose_attempt(
         fitting = select_fitting_views(earlier_views, later_views, is_lenient=_is_single(later))
         outliers = [capture for capture in later_usable if views[capture.id] not in fitting]
         may_replace = is_conclusive and (_is_complete(later) or bool(outliers))
-        if is_replaceable and may_replace and not is_measured(_restrict(scan, current)):
+        if is_replaceable and may_replace and not is_measured(_build_attempt(scan, current)):
             current = later
             contradicting = 0
         elif stored is None and _is_single(later) and _is_single(earlier_usable):
@@ -72,7 +103,7 @@ def choose_attempt(
             current = current + [capture for capture in later if capture not in outliers]
             if is_conclusive:
                 contradicting += sum(bool(views[capture.id].target) for capture in outliers)
-    return replace(_restrict(scan, current), contradicting_views=contradicting)
+    return _build_attempt(scan, current, contradicting)
 
 
 def _regroup(
@@ -92,9 +123,9 @@ def _regroup(
     return [attempt, *later_passes]
 
 
-def _restrict(scan: Scan, attempt: Sequence[Capture]) -> Scan:
-    left_out = {capture.id for capture in scan.views if capture not in attempt}
-    return replace(scan, left_out=frozenset(left_out))
+def _build_attempt(scan: Scan, chosen: Sequence[Capture], contradicting_views: int = 0) -> Attempt:
+    captures = [capture for capture in scan.active if capture in chosen or capture.result is None]
+    return Attempt(scan, captures, contradicting_views)
 
 
 def _is_single(captures: Sequence[Capture]) -> bool:

@@ -10,8 +10,15 @@ from datetime import date
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.attempts import choose_attempt
-from fieldcam.storage.journal.season import Capture, Cluster, Scan, group_by_pass
+from fieldcam.storage.journal.attempts import Attempt, choose_attempt
+from fieldcam.storage.journal.season import (
+    Capture,
+    Cluster,
+    Scan,
+    are_ready,
+    group_by_pass,
+    select_conclusive,
+)
 from fieldcam.tracking.tracks import (
     Association,
     ScanInput,
@@ -108,11 +115,11 @@ def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanIn
     """
     inputs: list[ScanInput] = []
 
-    def is_measured(attempt: Scan) -> bool:
+    def is_measured(attempt: Attempt) -> bool:
         from fieldcam.tracking.tracker import track_fruitlets
 
         tracking = track_fruitlets([*inputs, _build_input(attempt, views)])
-        return tracking.outcomes.get(attempt.day) is ScanOutcome.MEASURED
+        return tracking.outcomes.get(attempt.scan.day) is ScanOutcome.MEASURED
 
     for scan in select_scans(cluster):
         attempt = choose_attempt(scan, views, is_measured)
@@ -154,22 +161,25 @@ def _iter_named_passes(cluster: Cluster, pixels: Pixels) -> Iterator[list[Captur
             yield [capture for capture in captures if capture.result]
 
 
-def _build_input(scan: Scan, views: Mapping[EntryId, View]) -> ScanInput:
+def _build_input(attempt: Attempt, views: Mapping[EntryId, View]) -> ScanInput:
     """Return the tracker's input for a scan's photos."""
-    loaded = {view.id: views[view.id] for view in scan.views if view.id in views}
-    disagreement = Disagreement.REPLACED if scan.replaced_views else None
+    scan = attempt.scan
+    chosen = (view.id for view in scan.views if view in attempt.captures)
+    loaded = {key: views[key] for key in chosen if key in views}
+    conclusive = {capture.id for capture in select_conclusive(attempt.captures)}
+    disagreement = Disagreement.REPLACED if attempt.has_replaced_list else None
     if scan.is_contested:
         disagreement = Disagreement.CONFLICT
     return ScanInput(
         scan.day,
         tuple(loaded.values()),
-        scan.checked,
+        attempt.checked,
         disagreement=disagreement,
-        is_ready=scan.is_ready,
+        is_ready=are_ready(attempt.captures),
         is_called_bare=scan.called_bare is not None,
         has_counted_fruit=bool(scan.count),
-        interrupted_views=frozenset(loaded) - {view.id for view in scan.conclusive},
-        contradicting_views=scan.contradicting_views,
+        interrupted_views=frozenset(loaded) - conclusive,
+        contradicting_views=attempt.contradicting_views,
     )
 
 

@@ -307,7 +307,7 @@ def _group(captures: Iterable[Capture], key: Callable[[Capture], Hashable]) -> l
     return list(groups.values())
 
 
-def _select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
+def select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
     """Return some captures without those of interrupted passes.
 
     This includes all single photos and imported pairs, and each pass that is complete or has a good
@@ -324,9 +324,32 @@ def _select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
     return [capture for capture in captures if capture.pass_key in passes]
 
 
+def are_ready(captures: Sequence[Capture]) -> bool:
+    """Return whether any pass of some captures awaits no result and has no unseen warning.
+
+    Their single photos count as one pass. Without a conclusive view, nothing is awaited.
+    """
+    passes: dict[Hashable, list[Capture]] = {}
+    for capture in select_conclusive(captures):
+        key = None if capture.taken.pass_id is None else capture.pass_key
+        passes.setdefault(key, []).append(capture)
+    begun = [views for views in passes.values() if any(view.may_be_used for view in views)]
+    for views in begun:
+        # An extra view does not hold back the pass before it.
+        recorded = (view for view in views if view.facts.last(events.PassRecorded))
+        is_awaited = any(view.is_pending for view in recorded)
+        if not (is_awaited or any(view.has_unseen_warning for view in views)):
+            return True
+    return not begun
+
+
 @dataclass(frozen=True, eq=False)
 class Scan:
-    """All captures and operator statements for one cluster on one visit, from all crews."""
+    """All captures and operator statements for one cluster on one visit, from all crews.
+
+    A capture is `active` unless a person has set it aside, and the active ones with a result are
+    the `views`. `attempts.py` chooses which of those the list is made from.
+    """
 
     tag_id: int
     day: date
@@ -339,34 +362,16 @@ class Scan:
     """The last stored list whose views were all withdrawn."""
     is_contested: bool = False
     """Whether the author of its last list did not know of a step that contradicts that list."""
-    left_out: frozenset[EntryId] = frozenset()
-    """The views that are not of its current attempt, as chosen by `attempts.py`."""
-    contradicting_views: int = 0
-    """The number of those that came after a measured attempt, and show other fruit."""
 
     @cached_property
     def conclusive(self) -> list[Capture]:
         """The active captures, without those of interrupted passes."""
-        return _select_conclusive(self.active)
+        return select_conclusive(self.active)
 
     @property
     def is_ready(self) -> bool:
-        """Whether any of its passes awaits no result and has no warning that nobody has seen.
-
-        Its single photos count as one pass. A scan without a conclusive view awaits nothing.
-        """
-        passes: dict[Hashable, list[Capture]] = {}
-        for capture in self.conclusive:
-            key = None if capture.taken.pass_id is None else capture.pass_key
-            passes.setdefault(key, []).append(capture)
-        begun = [views for views in passes.values() if any(view.may_be_used for view in views)]
-        for views in begun:
-            # An extra view does not hold back the pass before it.
-            recorded = (view for view in views if view.facts.last(events.PassRecorded))
-            is_awaited = any(view.is_pending for view in recorded)
-            if not (is_awaited or any(view.has_unseen_warning for view in views)):
-                return True
-        return not begun
+        """Whether its active captures `are_ready`."""
+        return are_ready(self.active)
 
     @property
     def has_measurements(self) -> bool:
@@ -396,15 +401,11 @@ class Scan:
         is_skipped = any(skip.entry.has_seen(entry) for skip in self.facts.select(events.Skipped))
         return None if is_skipped else entry
 
-    @cached_property
-    def retaken(self) -> frozenset[EntryId]:
-        """The captures that a person discarded, or replaced by a photo that still stands."""
-        standing = (capture for capture in self.captures if not capture.is_discarded)
-        replaced = {capture.taken.retake_of for capture in standing}
-        return frozenset(
-            capture.id
-            for capture in self.captures
-            if capture.is_discarded or capture.id in replaced
+    def is_retaken(self, capture: Capture) -> bool:
+        """Return whether a person discarded a capture, or replaced it by a photo that stands."""
+        standing = (other for other in self.captures if not other.is_discarded)
+        return capture.is_discarded or any(
+            other.taken.retake_of == capture.id for other in standing
         )
 
     @cached_property
@@ -418,12 +419,12 @@ class Scan:
         active = []
         for capture in self.captures:
             is_skipped = any(capture.precedes(skip) for skip in skips)
-            if not (is_skipped or capture.id in self.retaken or capture.id in self.left_out):
+            if not (is_skipped or self.is_retaken(capture)):
                 active.append(capture)
         for zero_count in self.zero_counts:
             last_count = self.facts.select(events.Counted)[-1].entry
             later = [capture for capture in active if not capture.precedes(zero_count)]
-            usable = (capture for capture in _select_conclusive(later) if capture.may_be_used)
+            usable = (capture for capture in select_conclusive(later) if capture.may_be_used)
             was_scanned_again = any(capture.precedes(last_count) for capture in usable)
             if zero_count is self.called_bare or was_scanned_again:
                 active = later
@@ -455,29 +456,14 @@ class Scan:
             return (None, *Confirmation).index(confirmation)
 
         active = {capture.id for capture in self.active}
-        current = []
-        for stored in reversed(self.facts.select(events.ListStored)):
-            lost = set(stored.event.checked.views) - active
-            if not lost or (stored.event.checked.is_bare and lost <= self.left_out):
-                current.append(stored)
+        lists = reversed(self.facts.select(events.ListStored))
+        current = (stored for stored in lists if active.issuperset(stored.event.checked.views))
         return max(current, key=rank, default=None)
 
     @property
     def checked(self) -> CheckedList:
         """The value of `stored_list`."""
         return UNTOUCHED if self.stored_list is None else self.stored_list.event.checked
-
-    @property
-    def replaced_views(self) -> tuple[EntryId, ...]:
-        """The views whose corrections a later pass or a withdrawal has dropped, until an edit."""
-        last = self.facts.last(events.ListStored) or self.withdrawn_list
-        if last is None or self.stored_list is not None:
-            return ()
-        checked = last.checked
-        if checked.is_other_cluster or not (checked.rows or checked.is_bare):
-            return ()
-        set_aside = {view.id for view in self.captures if view not in self.active} - self.left_out
-        return checked.views if set_aside.isdisjoint(checked.views) else ()
 
     @cached_property
     def entries(self) -> dict[int, events.CaliperEntry]:
@@ -579,7 +565,7 @@ class Visit:
             if is_retaken:
                 retaken.add(capture.id)
         for scan in self.scans:
-            retaken.update(scan.retaken)
+            retaken.update(capture.id for capture in scan.captures if scan.is_retaken(capture))
         return frozenset(retaken)
 
     @property
