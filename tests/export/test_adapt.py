@@ -24,6 +24,7 @@ from fieldcam.season.queries.export import list_accepted_captures, load_reviewed
 from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.journal.events import ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
+from fieldcam.types.checked_lists import CheckedRow
 from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration
@@ -146,8 +147,10 @@ def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
             for day, listed in season.load_lists(tag_id).by_day.items():
                 visit = OpenVisit(store, season.visits[day].ids[0])
                 checked = open_list(visit, tag_id, day).reopen().scan.checked
-                assert listed.used and checked.unlisted is not None
-                removed = msgspec.structs.replace(checked, removed=checked.unlisted)
+                assert listed.used
+                removed = msgspec.structs.replace(
+                    checked, removed=(CheckedRow(pixels=checked.unlisted),)
+                )
                 store.append(ListStored(visit.id, tag_id, removed, "removed"))
     after = load()
     assert after != before and all(new >= old for old, new in zip(before, after, strict=True))

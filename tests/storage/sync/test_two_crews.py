@@ -11,7 +11,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from support.cli import Capture, run
-from support.requests import apply, do, on, one_more
+from support.requests import apply, do, on, on_list, one_more
 from support.sync import Laptop, Office
 from support.walks.grown import DAYS
 from support.walks.reanalyzed import NEW, calibrated_field, smaller, threads
@@ -20,7 +20,7 @@ from support.walks.stored import StoredWalk
 from fieldcam.errors import ExitCode
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.checks import remove, reopen
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
@@ -66,6 +66,8 @@ class Farm:
         self.inbox, self.office = folder / "inbox", Office(folder / "office")
         self.one, self.two = Laptop(calibrated_field(folder / "one")), Laptop(folder / "two")
         self.machines = self.one, self.two, self.office
+        with self.one.opened() as store:
+            apply(OpenVisit(store, StoredWalk(store).visit()), on_list(reopen, tag_id=11))
         self.office.admit(self.one, self.two)
         self.sync_all()
 

@@ -79,7 +79,7 @@ def test_point_clouds_label_fruitlets_and_target(
     assert run(capsys, "export", "ply", out, "--data", field)[0] == ExitCode.OK
     first, second = sorted(out.iterdir(), key=lambda path: path.name.split("_")[1])
     heading, _, points = first.read_bytes().partition(b"end_header\n")
-    assert b"comment fruitlet 0 is number 5: 9.00 mm, target" in heading
+    assert b"comment fruitlet 0 is number 2: 9.00 mm, target" in heading
     vertices = np.frombuffer(points, VERTEX)
     assert f"element vertex {len(vertices)}\n".encode() in heading
     assert len(vertices) == pytest.approx((WINDOW.height - 10) * WINDOW.width, rel=0.05)
