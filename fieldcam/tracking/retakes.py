@@ -1,7 +1,7 @@
 """Finding the fruit of a discarded pass in the views that replace it.
 
-What the operator said about a fruitlet, such as its caliper size, must stay with that fruit. The
-two passes are matched by geometry and appearance, like two visits without any growth between them.
+A later caliper sheet names its fruitlets in that pass, and must stay with them. The two passes are
+matched by geometry and appearance, like two visits without any growth between them.
 """
 
 from functools import lru_cache

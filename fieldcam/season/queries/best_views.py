@@ -49,7 +49,7 @@ class FruitletPair:
     """A fruitlet on a visit, and as it was last seen before."""
 
     before: FruitletVisit | None
-    """Its last visit with a photo, or else with a size by hand. None if it had neither."""
+    """Its last visit with a photo, or else with a caliper size. None if it had neither."""
     now: FruitletVisit
 
 

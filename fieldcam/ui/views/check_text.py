@@ -31,7 +31,7 @@ DISAGREEMENTS = {
     Disagreement.OTHER_VIEWS: "Later photos show other fruit.",
     Disagreement.NEW_ABSENCE: "Another fruitlet of the last visit is missing.",
     Disagreement.GAINED_FRUIT: "It has fruit that an earlier check ruled out.",
-    Disagreement.CALIPERS: "A caliper entry does not fit the list.",
+    Disagreement.CALIPERS: "Its caliper entries are not tied to the earlier photos.",
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
 LINK_QUESTION = "Is the ringed fruit in both photos one cluster?"
