@@ -60,6 +60,7 @@ TABLES = {
     ),
 }  # fmt: skip
 """The columns of each table. `block_id` tells apart blocks that have the same name."""
+_ROUTE_KEY = "route of {}"
 _FORGET_STAMPS = "DELETE FROM progress WHERE name NOT IN ('log_bytes', 'cut_after')"
 """The other rows of that table are the journal's."""
 _LISTS = {"block_id": str, "tag": int, "rows_key": str, "checksum": str, "lists": str}
@@ -217,7 +218,7 @@ def load_route(store: StoreReader, block: Block) -> tuple[tuple[int, ...], tuple
     Folding a season takes half a second, so they are stored with the block's tables.
     """
     sql = "SELECT value FROM progress WHERE name = ?"
-    for row in store.journal.query(sql, f"route of {block.id}"):
+    for row in store.journal.query(sql, _ROUTE_KEY.format(block.id)):
         with suppress(msgspec.DecodeError):  # Another program may have changed the row.
             stamp, tags, days = msgspec.json.decode(str(row["value"]), type=_StampedRoute)
             if stamp == _compute_stamp(store, block):
@@ -283,7 +284,9 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
         progress = stamp if is_complete else ""
         store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
         route = msgspec.json.encode((stamp, season.route, tuple(season.visits))).decode()
-        store.database.execute("REPLACE INTO progress VALUES (?, ?)", [f"route of {block}", route])
+        store.database.execute(
+            "REPLACE INTO progress VALUES (?, ?)", [_ROUTE_KEY.format(block), route]
+        )
 
     store.transact(finish)
 
