@@ -14,6 +14,7 @@ import pytest
 from support.cli import Capture, run
 from support.factories.results import encoded, make_analysis_result
 from support.factories.states import AIM, in_folder
+from support.requests import apply
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, small_store
@@ -270,7 +271,12 @@ def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
         assert "Uncertain matches" in driven.text and not listed.show_horizontal_scrollbar
         tag, _, fruitlet, *_ = map(str, listed.get_row_at(1))
         await driven.press("enter")
-        assert f"Tag {tag} " in driven.text and driven.read("#headline") == "? MATCH"
+        assert f"Tag {tag} " in driven.text and driven.read("#headline") == f"? NUMBER {fruitlet}"
+        await driven.press("l")  # The list is confirmed.
+        apply(OpenVisit(grown.made.store, grown.made.visit(8)), driven.walk.asked.pop())
+        await driven.send(grown.state)
+        await driven.press("equals_sign")
+        assert driven.read("#headline") == "? MATCH"
         assert f"is number {fruitlet}" in driven.read("#sentence")
 
     drive(SMALL, script)

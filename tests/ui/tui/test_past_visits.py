@@ -106,7 +106,8 @@ def test_fruitlet_is_matched_on_the_phone(cluster: Revisited) -> None:
             await driven.settle()
 
         async def press(label: str) -> None:
-            buttons = presenter.build_update().content.main_buttons
+            content = presenter.build_update().content
+            buttons = *content.main_buttons, *content.other_buttons
             await tap(next(button.token for button in buttons if button.label == label))
 
         await open_visits(driven, cluster)

@@ -191,6 +191,23 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
     asyncio.run(use())
 
 
+def test_operator_matches_by_touch(walk: WalkHarness) -> None:
+    async def use() -> None:
+        async with open_chromium() as page, run_app(walk, page):
+            await wait_for_band(page, "CHECK")
+            await tap_photo(page, walk, later(ring())[0])
+            await tap(page, "Match")
+            await wait_for_band(page, "Which fruitlet of May 21")
+            await page.locator("#rows button", has_text=f"{missing.last_mm:.1f}").tap()
+            await page.get_by_role("button", name=f"It is number {missing.number}").wait_for()
+            await check_layout(page)
+            await tap(page, f"It is number {missing.number}")
+            await wait_until(lambda: missing.number in walk.now.load_list(TAG).numbers.values())
+
+    (missing,) = walk.now.load_list(TAG).missing
+    asyncio.run(use())
+
+
 async def drag(page: Page, selector: str, right_px: float, down_px: float) -> None:
     """Move a finger from the center of an element."""
     box = await page.locator(selector).first.bounding_box()

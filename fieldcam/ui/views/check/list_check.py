@@ -306,7 +306,7 @@ class ListCheck:
             if row.refs and not self._browser.photo.capture.taken.is_phone:
                 actions.append(Action(Control.MEASURE, "Measure", partial(self._measure_row, row)))
             if checks.can_match(row, self._browser.listed):
-                actions.append(self._offer_match(row))
+                view = replace(view, others=(self._offer_match(row), *view.others))
         else:
             sentence = "It was not found. If the photo shows it, tap it there."
             keep = partial(self._send, checks.add_hidden, shown, number)
