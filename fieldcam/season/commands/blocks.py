@@ -91,7 +91,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
     if kept_tags:
         summary.append(
             f"Kept {format_count(len(kept_tags), 'measured tag')} that the route does not list."
-            " Measured scans stay in the forecast, unless you skip them."
+            " Measured lists stay in the forecast, unless you skip them."
         )
     return " ".join(summary)
 

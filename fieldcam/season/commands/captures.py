@@ -31,11 +31,11 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     if scan.active and not discarded:
         visit.require_approval(f"Discard the earlier photos of {name} too?")
         attempt = discarded = scan.active
-    message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
+    message = f"Retake the photo of {name}." if is_single else f"Circle {name} again."
     if discarded:
         visit.store.append(*exclude_passes(visit, attempt))
         if not is_single:
-            message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
+            message = f"Discarded {format_count(len(discarded), 'photo')}. {message}"
         if scan.stored_list and not set(scan.checked.views).isdisjoint(
             view.id for view in discarded
         ):
@@ -70,7 +70,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
         scan = now.season.get_scan(last.tag_id, now.day)
         captures = [capture for capture in scan.list_pass(last) if capture in scan.active]
         if not captures:
-            raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
+            raise CommandRefusedError("This photo was discarded. Undo that first, or take another.")
         if last.tag_id != tag_id:
             had_list = captures[0].id in scan.checked.views
             statements = scan.facts.statements
@@ -94,10 +94,10 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     was_discarded_untagged = last.is_discarded and last.tag_id is None
     active = visit.now.season.get_scan(tag_id, now.day).active
     if not was_discarded_untagged and not any(capture.id in keys for capture in active):
-        raise CommandRefusedError(f"Tag {tag_id} was skipped or found bare since. Scan it again.")
+        raise CommandRefusedError(f"Tag {tag_id} was skipped or found bare since. Circle it again.")
     visit.move_to(tag_id)
 
-    what = "The photo was" if len(keys) == 1 else f"{len(keys)} views were"
+    what = "The photo was" if len(keys) == 1 else f"{len(keys)} photos were"
     message = f"{what} assigned to tag {tag_id}."
     if was_discarded_untagged:
         message += " It was discarded, so take another."

@@ -203,11 +203,11 @@ def add_outline(visit: OpenVisit, outline: Outline, pick: Pick | None = None) ->
     listed = season.load_list(photo.tag_id, photo.day)
     check_unlocked(listed)
     if photo.id not in listed.used:
-        raise CommandRefusedError("This photo is not one of the list's views.")
+        raise CommandRefusedError("The list does not use this photo.")
     picked = None if pick is None else find_row(visit, pick).number
     edited, number = open_list(visit, photo.tag_id, photo.day).add_outline(outline, picked)
     if number is None or (row := edited.listed.find(number)) is None:
-        raise CommandRefusedError("That is another fruit. Try it in another view.")
+        raise CommandRefusedError("That is another fruit. Try it in another photo.")
     message = f"Number {number} is listed without a size."
     if row.diameter_mm is not None:
         message = f"Number {number} is {row.diameter_mm:.2f} mm{format_sd(row.sd_mm)}."
@@ -309,7 +309,7 @@ def _open_current(visit: OpenVisit, shown: ShownList | Pick) -> "EditableList":
         visit.check_not_exposing()
     listed = now.season.load_list(shown.tag_id, shown.day)
     if not listed.used:
-        raise CommandRefusedError("This cluster has no usable photo. Scan it first.")
+        raise CommandRefusedError("This cluster has no usable photo. Circle it first.")
     if now.season.get_scan(shown.tag_id, shown.day).is_analyzing:
         raise CommandRefusedError("A photo of this cluster is being analyzed. Wait for its list.")
     return open_list(visit, shown.tag_id, shown.day)
@@ -335,7 +335,7 @@ def _store_confirmation(
         summary = "called bare"
         message = f"{name} is bare."
     elif listed.outcome is ScanOutcome.UNKNOWN:
-        message += " The scan is still left out of the forecast."
+        message += " The list is still left out of the forecast."
     elif fallen := [row for row in listed.missing if row.is_fall_stated]:
         message += f" {format_numbers(fallen).capitalize()} fell."
     views = visit.now.season.get_scan(shown.tag_id, shown.day).views

@@ -34,7 +34,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     if scan.is_skipped:
         raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     if fruitlets and not (scan.called_bare or _is_list_complete(scan, listed)):
-        raise CommandRefusedError("Complete the scan first. The count is compared with its list.")
+        raise CommandRefusedError("Complete the loop first. The count is compared with its list.")
     counted = format_count(fruitlets, "fruitlet")
     is_unusual = not fruitlets or abs(fruitlets - listed.present) > MAX_USUAL_DIFFERENCE
     if listed.present and is_unusual:
@@ -50,7 +50,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     if not fruitlets:
         return CommandOutcome(f"{name} is bare.", finished=tag_id if day == visit.now.day else None)
     if not listed.present:
-        message = f"{name}: counted {counted}, but none listed. Scan it again."
+        message = f"{name}: counted {counted}, but none listed. Circle it again."
         return CommandOutcome(message, retaken=tag_id if day == visit.now.day else None)
     if fruitlets == listed.present:
         return CommandOutcome(f"{name}: counted {counted}, as listed.")

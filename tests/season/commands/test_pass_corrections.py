@@ -74,7 +74,7 @@ def test_retake_discards_the_pass_with_its_looks_and_takes_another(walk: Stepped
     look_once_more(walk)
     walk.send(do(retake))
     done = [each for each in walk.events if isinstance(each, messages.Done)]
-    assert "6 views" in done[-1].message
+    assert "6 photos" in done[-1].message
     assert (get_state(walk), walk.state.fruitlets.fruitlets) == (ScanState.TODO, ())
     swing_again(walk)
     walk.analyze_all(hidden=2)
