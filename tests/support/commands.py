@@ -19,7 +19,7 @@ from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from support.factories.results import made_fruitlet
 from support.outcomes import read_counted
-from support.requests import CONFIRM, Request, do, keep_hidden, on_list
+from support.requests import CONFIRM, Request, do, get_tag, keep_hidden, on_list
 
 Checked = tuple[Request, Callable[[str], bool]]
 """A request, and whether the store shows what its message says."""
@@ -31,7 +31,7 @@ class Case:
     def __init__(self, visit: OpenVisit, row: int, other: int) -> None:
         self.visit = visit
         self.before = visit.now
-        self.tag_id = visit.require_tag()
+        self.tag_id = get_tag(visit)
         self.old_scan = self.scan
         self.old_list = self.listed
         rows = self.listed.fruitlets or (ListedFruitlet(1, Presence.NOT_SEEN),)

@@ -46,11 +46,18 @@ SHOOT, REFRESH, RESTART = ask("shoot"), ask("refresh"), ask("restart_analysis")
 START_PREVIEW, STOP_PREVIEW = ask("set_preview", True), ask("set_preview", False)
 
 
+def get_tag(visit: OpenVisit) -> int:
+    """Return the current tag. Without one, no screen offers a command about a cluster."""
+    if visit.now.tag_id is None:
+        raise CommandRefusedError("There is no current cluster.")
+    return visit.now.tag_id
+
+
 def pick(
     visit: OpenVisit, number: int | None, tag_id: int | None = None, day: date | None = None
 ) -> Pick:
     """Name a fruitlet as a screen would, by default the current cluster's first unsettled one."""
-    tag_id, day = visit.require_tag() if tag_id is None else tag_id, day or visit.now.day
+    tag_id, day = get_tag(visit) if tag_id is None else tag_id, day or visit.now.day
     listed = visit.now.season.load_list(tag_id, day)
     row = next(iter(listed.unsettled), None) if number is None else listed.find(number)
     return Pick.of(tag_id, day, row) if row else Pick(tag_id, day, number or 0)
@@ -73,7 +80,7 @@ def on_list(
     """Request a command about a list as it is when the command runs, by default the current one."""
 
     def run(visit: OpenVisit) -> str | CommandOutcome:
-        scan = visit.require_tag() if tag_id is None else tag_id, day or visit.now.day
+        scan = get_tag(visit) if tag_id is None else tag_id, day or visit.now.day
         return command(visit, ShownList(*scan, visit.now.season.load_list(*scan)), *arguments)
 
     return do(run)
@@ -85,7 +92,7 @@ CONFIRM = on_list(confirm_list, True)
 
 def walk_on(visit: OpenVisit) -> str:
     """Go to the next cluster that is due, as a press of the shutter does after a complete scan."""
-    visit.advance(visit.require_tag())
+    visit.advance(get_tag(visit))
     return "Walked on."
 
 

@@ -3,17 +3,8 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import date
-from enum import Enum, auto
 
 from fieldcam.errors import InputError
-
-
-class Alternative(Enum):
-    """An alternative to a refused command. Screens supply the wording and the keys."""
-
-    SET_TAG_OR_RETAKE = auto()
-    ASSIGN_TREES = auto()
-    """Plan a route that assigns each tag to a tree."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,10 +17,6 @@ class DateChange:
 
 class CommandRefusedError(InputError):
     """The command is not possible in the current state."""
-
-    def __init__(self, message: str, alternative: Alternative | None = None) -> None:
-        super().__init__(message)
-        self.alternative = alternative
 
 
 class DateChangedError(InputError):

@@ -4,7 +4,6 @@ from dataclasses import dataclass, replace
 
 from fieldcam.camera.autocapture.machine import PhotoRole
 from fieldcam.season.commands.errors import (
-    Alternative,
     ApprovalRequiredError,
     CommandRefusedError,
 )
@@ -105,7 +104,9 @@ def _choose_next_tree(now: VisitState) -> str:
     trees = now.season.trees
     current = now.location.tree
     if stops and all(stop.tree is None for stop in stops):
-        raise CommandRefusedError("These tags are not assigned to trees.", Alternative.ASSIGN_TREES)
+        raise CommandRefusedError(
+            "These tags are not assigned to trees. Choose Route in Setup to import a CSV file."
+        )
     if current not in trees:
         return trees[0] if trees else FIRST_TREE
     if following := trees[trees.index(current) + 1 :]:

@@ -6,7 +6,6 @@ from datetime import date
 
 from fieldcam.season.commands.disk_space import check_space
 from fieldcam.season.commands.errors import (
-    Alternative,
     ApprovalRequiredError,
     CommandRefusedError,
     DateChange,
@@ -125,20 +124,6 @@ class OpenVisit(VisitReader):
         """Raise ForeignTagError if a tag is not on the route, but on that of another block."""
         if (foreign := self.other_blocks.find_tag(tag_id, self.now.season)) is not None:
             raise ForeignTagError(foreign)
-
-    def require_tag(self) -> int:
-        """Return the current tag, raising CommandRefusedError if there is none."""
-        now = self.now
-        if now.tag_id is not None:
-            return now.tag_id
-        if now.last_capture is not None:
-            message = "This photo's tag is not known yet."
-            raise CommandRefusedError(message, Alternative.SET_TAG_OR_RETAKE)
-        if now.is_learning:
-            raise CommandRefusedError("Take a photo first. Its tag will be added to the route.")
-        raise CommandRefusedError(
-            f"{now.format_nothing_due()} Select a cluster on the route to return to it."
-        )
 
     def require_capture(self) -> Capture:
         """Return the capture that the Walk screen shows, or raise CommandRefusedError."""

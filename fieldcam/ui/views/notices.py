@@ -4,10 +4,9 @@ from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
-from fieldcam.season.commands.errors import Alternative
 from fieldcam.types import cluster_name
 from fieldcam.types.fruitlet_lists import NextStep
-from fieldcam.ui.views.band import Tune, format_menu_hint
+from fieldcam.ui.views.band import Tune
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from fieldcam.workflows.walk import messages
 
@@ -30,8 +29,8 @@ def to_notice(event: messages.Message) -> Notice | None:
     match event:
         case messages.Done(text):
             return Notice(text)
-        case messages.Refused(text, alternative):
-            return Notice(format_refusal(text, alternative), bad=True)
+        case messages.Refused(text):
+            return Notice(text, bad=True)
         case messages.CorruptionFound(text):
             return Notice(text, bad=True, tune=Tune.ERROR)
         case messages.ProviderFailed(text):
@@ -65,21 +64,6 @@ def to_notice(event: messages.Message) -> Notice | None:
             return Notice(f"Not saved: {error}", bad=True, tune=Tune.ERROR, unsaved=True)
         case _:
             return None
-
-
-def format_refusal(text: str, alternative: Alternative | None) -> str:
-    """Format the reason why a command was refused, with the keys that help."""
-    return text if alternative is None else f"{text} {_format_alternative(alternative)}."
-
-
-def _format_alternative(alternative: Alternative) -> str:
-    """Return the key hint that tells the operator what to do instead of a refused command."""
-    set_tag = f"{format_menu_hint('Tag')} to set the tag"
-    retake = "press R to retake the photo"
-    return {
-        Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake}",
-        Alternative.ASSIGN_TREES: ("Choose Route in Setup to import a CSV file"),
-    }[alternative]
 
 
 def _format_cluster(tag_id: int | None) -> str:

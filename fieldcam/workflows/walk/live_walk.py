@@ -248,7 +248,7 @@ class LiveWalk:
             )
             self._notify(messages.ApprovalRequested(warning.message, run_approved))
         except CommandRefusedError as refusal:
-            self._notify(messages.Refused(refusal.message, refusal.alternative))
+            self._notify(messages.Refused(refusal.message))
         except ForeignTagError as error:
             self._foreign_tag = error.tag
         except DateChangedError as question:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import FieldcamError
-from fieldcam.season.commands.errors import Alternative, DateChange
+from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
@@ -95,7 +95,6 @@ class Refused:
     """A command was refused."""
 
     message: str
-    alternative: Alternative | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,6 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import correct_tag, retake
 from fieldcam.season.commands.checks import reopen
-from fieldcam.season.commands.errors import Alternative
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_last
@@ -81,8 +80,7 @@ def test_tags_of_unknown_trees_have_no_next_tree(walk: WalkHarness) -> None:
     walk.store.append(TagAssigned(walk.made.block, 5), TagAssigned(walk.made.block, 6))
     before = walk.start()
     refused, state = walk.after(do(go_to_next_tree), Refused)
-    sentence = "These tags are not assigned to trees."
-    assert refused == Refused(sentence, Alternative.ASSIGN_TREES)
+    assert "Setup" in refused.message
     assert (state.tag_id, state.route) == (before.tag_id, before.route)
 
 
@@ -90,9 +88,6 @@ def test_new_tag_gets_a_normal_verdict_and_decision(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot()
     assert state.tag_id is None and state.shown is not None
-    refused, _ = walk.after(CONFIRM, Refused)
-    sentence = "This photo's tag is not known yet."
-    assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
     walk.analysis.waiting[0].set_result(encoded(make_walk_result(7)))
     assert walk.listener.next(VerdictReady).tag_id == 7
     done, state = walk.after(CONFIRM, Done)

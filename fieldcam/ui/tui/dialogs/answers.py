@@ -78,11 +78,6 @@ def parse_tag_size_mm(text: str) -> float:
     return found
 
 
-def parse_size_mm(text: str) -> float | None:
-    """Parse a caliper diameter, or return None for empty text."""
-    return parse_number(text, most=100) if text.strip() else None
-
-
 def parse_days(texts: Sequence[str], today: date) -> tuple[date, ...]:
     """Parse dates as a table's are, so that one of them can settle the order of day and month."""
     cells = [DateCell(text.strip(), "Date") for text in texts]
