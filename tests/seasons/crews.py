@@ -360,7 +360,7 @@ class Crew:
             self._touch_by_accident(check, tag_id)
         for _ in range(MAX_CONFIRMATIONS):
             self._repair(check, tag_id)
-            is_optional = not check.listed.needs_check
+            is_optional = not (check.listed.needs_check or check.listed.is_interrupted)
             if is_optional and (check.listed.is_confirmed or orchard.rng.random() < 0.5):
                 return
             self._confirm(check, tag_id)
@@ -504,10 +504,10 @@ class Crew:
                 return partial(check.match, row.number, number)
             if fruit in unlisted and not row.is_present:
                 return partial(self._report_hidden, check, fruit, row.number)
-            if fruit is None and row.is_listed:
+            if fruit not in unlisted and row.is_listed and not row.refs:
                 nameless.append(row)
             unlisted = [other for other in unlisted if other != fruit]
-        # Nobody has seen these rows' fruit in a photo, so only their number can be right.
+        # These rows are all that the check offers for a fruit that no photo has shown.
         hidden = [row for row in nameless if row.is_present]
         if len(hidden) > len(unlisted):
             return partial(check.remove, hidden[0].number)

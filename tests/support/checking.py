@@ -98,12 +98,8 @@ class Checker:
         return self.press(Control.CONFIRM)
 
     def add_hidden(self) -> CheckView:
-        """Say that one more fruitlet is on the tree, which no list has had."""
-        count = len(self.listed.fruitlets)
-        self.press(Control.HIDDEN)
-        if len(self.listed.fruitlets) == count:  # It asks whether a missing one is meant.
-            self.press(Control.CONFIRM)
-        return self.view
+        """Say that one more fruitlet is on the tree, on a list without missing ones."""
+        return self.press(Control.HIDDEN, Control.CONFIRM)
 
     def keep_hidden(self, number: int) -> CheckView:
         self.press(Control.HIDDEN)
