@@ -20,9 +20,7 @@ from fieldcam.api.arguments import (
     to_plain,
 )
 from fieldcam.errors import InputError
-from fieldcam.types import (
-    SprayRecord,
-)
+from fieldcam.types import SprayRecord
 
 if TYPE_CHECKING:
     from fieldcam.report.summary import ForecastSummary

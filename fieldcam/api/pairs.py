@@ -42,11 +42,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.images import split_frame
-from fieldcam.types.results import (
-    PointPx,
-    SpanPx,
-    find_manual_fruitlet,
-)
+from fieldcam.types.results import PointPx, SpanPx, find_manual_fruitlet
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:

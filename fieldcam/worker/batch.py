@@ -38,9 +38,7 @@ from fieldcam.types.pass_results import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
-from fieldcam.vision.providers import (
-    FallbackWarnings,
-)
+from fieldcam.vision.providers import FallbackWarnings
 from fieldcam.worker.supervisor import WORKER_COMMAND, Supervisor
 
 PAIR_TIMEOUT_S = 120.0

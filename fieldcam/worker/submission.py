@@ -8,12 +8,7 @@ from time import perf_counter
 from typing import Protocol
 
 from fieldcam._util.text import escape_surrogates
-from fieldcam.errors import (
-    AnalysisError,
-    CalibrationError,
-    FieldcamError,
-    WorkerStoppedError,
-)
+from fieldcam.errors import AnalysisError, CalibrationError, FieldcamError, WorkerStoppedError
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture

@@ -23,14 +23,7 @@ from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.tracking.tracks import build_block_record
-from fieldcam.types import (
-    BlockRecord,
-    DetectionRef,
-    FruitletRecord,
-    Presence,
-    Sighting,
-    SizeSource,
-)
+from fieldcam.types import BlockRecord, DetectionRef, FruitletRecord, Presence, Sighting, SizeSource
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.ui.cli.forecast_text import format_forecast
 

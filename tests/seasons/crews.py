@@ -27,13 +27,7 @@ from support.walks.live import WalkHarness
 from support.walks.stored import StoredWalk, forget_caches, small_store
 
 from fieldcam.errors import StorageFullError
-from fieldcam.season.commands import (
-    calipers,
-    captures,
-    counts,
-    navigation,
-    undo,
-)
+from fieldcam.season.commands import calipers, captures, counts, navigation, undo
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace

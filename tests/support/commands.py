@@ -4,13 +4,7 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 
-from fieldcam.season.commands import (
-    calipers,
-    captures,
-    checks,
-    counts,
-    navigation,
-)
+from fieldcam.season.commands import calipers, captures, checks, counts, navigation
 from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Scan

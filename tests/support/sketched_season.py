@@ -28,14 +28,7 @@ from fieldcam.storage.journal.events import (
 )
 from fieldcam.storage.store.store import Store, open_store
 from fieldcam.storage.store.tables import update_tables
-from fieldcam.types import (
-    DataKind,
-    EntryId,
-    PlannedRoute,
-    PlannedStop,
-    Setting,
-    SizeSource,
-)
+from fieldcam.types import DataKind, EntryId, PlannedRoute, PlannedStop, Setting, SizeSource
 from fieldcam.types.serialization import parse_result
 from fieldcam.ui.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.vision.calibration.rig import format_rectified_calibration

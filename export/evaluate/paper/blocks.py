@@ -5,10 +5,7 @@ from dataclasses import replace
 from datetime import date
 
 from export.evaluate.paper.clusters import NamedCluster, iter_named_clusters, name_by_size
-from export.evaluate.paper.pairs import (
-    explain_unmatched_days,
-    explain_withheld_sizes,
-)
+from export.evaluate.paper.pairs import explain_unmatched_days, explain_withheld_sizes
 from export.evaluate.paper.scores import Evaluation, Timing, score_results, summarize_times
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError

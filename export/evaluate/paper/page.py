@@ -14,13 +14,7 @@ from export.evaluate.paper.pairs import (
     only_by_camera,
 )
 from export.evaluate.paper.plots import Sets, plot_line_fits, plot_size_boxes, plot_size_cdfs
-from export.evaluate.paper.scores import (
-    CALIPERS_S,
-    Evaluation,
-    FateScore,
-    TrackingScore,
-    aapd,
-)
+from export.evaluate.paper.scores import CALIPERS_S, Evaluation, FateScore, TrackingScore, aapd
 from export.evaluate.paper.sizes import SizeErrors, reportable_pct
 from fieldcam._util.text import format_count, format_signed
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table

@@ -19,17 +19,8 @@ from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reporta
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import (
-    Association,
-    Track,
-    build_block_record,
-)
-from fieldcam.types import (
-    BlockRecord,
-    DetectionRef,
-    FruitletRecord,
-    Presence,
-)
+from fieldcam.tracking.tracks import Association, Track, build_block_record
+from fieldcam.types import BlockRecord, DetectionRef, FruitletRecord, Presence
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.workflows.evaluation.agreement import if_reportable
 

@@ -2,12 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from export.evaluate.paper.pairs import (
-    SizePair,
-    SizingScore,
-    only_by_calipers,
-    only_by_camera,
-)
+from export.evaluate.paper.pairs import SizePair, SizingScore, only_by_calipers, only_by_camera
 from export.evaluate.paper.scores import CALIPERS_S, Evaluation, FateScore, ResultSetScore, aapd
 from export.evaluate.paper.sizes import SizeErrors
 from fieldcam._util.text import format_count, format_interval, format_optional, format_table

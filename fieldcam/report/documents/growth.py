@@ -8,12 +8,7 @@ from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.tally import Tally
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.report.summary import (
-    Advice,
-    AssumptionSummary,
-    ForecastSummary,
-    Prediction,
-)
+from fieldcam.report.summary import Advice, AssumptionSummary, ForecastSummary, Prediction
 from fieldcam.storage.formats.output import Json, round_optional
 from fieldcam.storage.spreadsheets.summary import TableSummary
 

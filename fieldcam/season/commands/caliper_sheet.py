@@ -5,14 +5,7 @@ from datetime import date
 
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import (
-    BlockRecord,
-    DetectionRef,
-    FruitletRecord,
-    Presence,
-    Sighting,
-    SizeSource,
-)
+from fieldcam.types import BlockRecord, DetectionRef, FruitletRecord, Presence, Sighting, SizeSource
 from fieldcam.types.fruitlet_lists import ScanOutcome
 
 

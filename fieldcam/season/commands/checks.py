@@ -17,12 +17,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import DetectionRef, cluster_name
 from fieldcam.types.checked_lists import Outline
-from fieldcam.types.fruitlet_lists import (
-    Ambiguity,
-    FruitletList,
-    ListedFruitlet,
-    ScanOutcome,
-)
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
 
 if TYPE_CHECKING:
     from fieldcam.tracking.editing import EditableList

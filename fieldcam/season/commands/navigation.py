@@ -3,10 +3,7 @@
 from dataclasses import dataclass, replace
 
 from fieldcam.camera.autocapture.machine import PhotoRole
-from fieldcam.season.commands.errors import (
-    ApprovalRequiredError,
-    CommandRefusedError,
-)
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.location import FIRST_TREE, VisitState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events

@@ -5,11 +5,7 @@ from dataclasses import dataclass, field
 from datetime import date
 
 from fieldcam.season.commands.disk_space import check_space
-from fieldcam.season.commands.errors import (
-    ApprovalRequiredError,
-    CommandRefusedError,
-    DateChange,
-)
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError, DateChange
 from fieldcam.season.commands.foreign_tags import ForeignTagError, OtherBlocks
 from fieldcam.season.commands.location import VisitState
 from fieldcam.season.commands.state import DisplayedCapture, WalkState, WalkSummary

@@ -13,12 +13,7 @@ from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
 from fieldcam.storage.journal.season import Capture, Correction, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import (
-    Presence,
-    ScanState,
-    SizeSource,
-    VisitTimes,
-)
+from fieldcam.types import Presence, ScanState, SizeSource, VisitTimes
 from fieldcam.types.fruitlet_lists import FruitletList
 
 

@@ -21,14 +21,7 @@ import msgspec
 from msgspec import Meta
 
 from fieldcam._util.text import format_count, is_valid_name
-from fieldcam.types import (
-    Answer,
-    Detection,
-    Exposure,
-    PixelFormat,
-    Setting,
-    Status,
-)
+from fieldcam.types import Answer, Detection, Exposure, PixelFormat, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.checked_lists import CheckedList, Id, Number, Pixels
 from fieldcam.types.results import HARMLESS_FLAWS

@@ -32,15 +32,8 @@ from fieldcam.storage.sync.layout import (
     get_object_path,
 )
 from fieldcam.storage.sync.logs import CORRUPT_LOG, INCOMPLETE_LOG, detect_data_kind
-from fieldcam.storage.sync.pull import (
-    NOT_ADMITTED,
-    PullResult,
-    find_missing_objects,
-    pull_remote,
-)
-from fieldcam.storage.sync.remotes import (
-    check_not_data_folder,
-)
+from fieldcam.storage.sync.pull import NOT_ADMITTED, PullResult, find_missing_objects, pull_remote
+from fieldcam.storage.sync.remotes import check_not_data_folder
 from fieldcam.storage.sync.state import (
     Receipt,
     dump_receipt,

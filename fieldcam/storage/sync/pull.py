@@ -12,12 +12,7 @@ from pathlib import Path
 from shutil import rmtree
 
 from fieldcam._util import system
-from fieldcam._util.atomic import (
-    TEMP_FILE_GLOB,
-    make_folder,
-    to_storage_error,
-    write_durably,
-)
+from fieldcam._util.atomic import TEMP_FILE_GLOB, make_folder, to_storage_error, write_durably
 from fieldcam._util.limits import IMAGE, LOG, read_untrusted
 from fieldcam.errors import InputError, StorageBusyError, StorageError
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects

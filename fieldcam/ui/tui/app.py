@@ -21,10 +21,7 @@ from fieldcam.ui.terminal.keys import (
 from fieldcam.ui.terminal.sound import Sound
 from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.menu import MenuDialog
-from fieldcam.ui.tui.dialogs.walk import (
-    BlockQuestion,
-    WalkQuestion,
-)
+from fieldcam.ui.tui.dialogs.walk import BlockQuestion, WalkQuestion
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen

@@ -20,10 +20,7 @@ from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
-from fieldcam.ui.tui.dialogs.startup import (
-    ask_to_ignore_missing_images,
-    ask_to_recover,
-)
+from fieldcam.ui.tui.dialogs.startup import ask_to_ignore_missing_images, ask_to_recover
 from fieldcam.ui.tui.runner import run_app
 from fieldcam.ui.tui.start_options import StartOptions, is_camera_attached
 from fieldcam.ui.web.addresses import ListenAddress

@@ -15,10 +15,7 @@ from fieldcam.types import EntryId
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.sound import Sound
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
-from fieldcam.ui.tui.dialogs.walk import (
-    BlockPrompt,
-    DatePrompts,
-)
+from fieldcam.ui.tui.dialogs.walk import BlockPrompt, DatePrompts
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen

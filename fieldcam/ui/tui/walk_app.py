@@ -14,9 +14,7 @@ from fieldcam.types import EntryId
 from fieldcam.ui.terminal.appearance import Appearance, Switch
 from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.sound import Silence, Sound
-from fieldcam.ui.tui.dialogs.walk import (
-    Approvals,
-)
+from fieldcam.ui.tui.dialogs.walk import Approvals
 from fieldcam.ui.tui.navigation_guard import NavigationGuard
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen

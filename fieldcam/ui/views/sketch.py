@@ -29,15 +29,7 @@ from fieldcam.report.photos import (
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import measure_scale
 from fieldcam.season.queries.decoder import demosaic_region, load_raw_image, load_rectified_region
-from fieldcam.types import (
-    Detection,
-    DetectionRef,
-    Ellipse,
-    ImageU8,
-    PixelFormat,
-    Region,
-    TagPose,
-)
+from fieldcam.types import Detection, DetectionRef, Ellipse, ImageU8, PixelFormat, Region, TagPose
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten

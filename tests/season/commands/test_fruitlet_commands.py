@@ -8,28 +8,14 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import later, made_view, ring, zigzag
 from support.factories.results import encoded
-from support.requests import (
-    CONFIRM,
-    Request,
-    apply,
-    do,
-    keep_hidden,
-    on,
-    on_list,
-    one_more,
-    pick,
-)
+from support.requests import CONFIRM, Request, apply, do, keep_hidden, on, on_list, one_more, pick
 from support.scans import TAG_ID, add_views
 from support.walks.live import make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import (
-    mark_same_cluster,
-    match,
-    remove,
-)
+from fieldcam.season.commands.checks import mark_same_cluster, match, remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last

@@ -14,11 +14,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.season.commands.checks import (
-    mark_same_cluster,
-    match,
-    reopen,
-)
+from fieldcam.season.commands.checks import mark_same_cluster, match, reopen
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit

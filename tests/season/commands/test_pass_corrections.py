@@ -6,14 +6,7 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import ring
 from support.outcomes import read_counted, read_list
-from support.requests import (
-    SHOOT,
-    START_PREVIEW,
-    STOP_PREVIEW,
-    apply,
-    do,
-    one_more,
-)
+from support.requests import SHOOT, START_PREVIEW, STOP_PREVIEW, apply, do, one_more
 from support.scans import TAG_ID, add_views
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk

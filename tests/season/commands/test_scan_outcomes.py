@@ -11,17 +11,7 @@ from seasons.equipment import OrchardWalk, Scene
 from seasons.orchard import LEAF, OTHER_CLUSTER, Fruit
 from support.factories.clusters import RING, Sphere, later, ring
 from support.outcomes import read_counted
-from support.requests import (
-    SHOOT,
-    START_PREVIEW,
-    WALK_ON,
-    apply,
-    ask,
-    do,
-    keep_hidden,
-    on,
-    on_list,
-)
+from support.requests import SHOOT, START_PREVIEW, WALK_ON, apply, ask, do, keep_hidden, on, on_list
 from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.live import open_walk_harness

@@ -9,22 +9,12 @@ from support.requests import apply, do, on, on_list, one_more
 from support.scans import add_views
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
-from fieldcam.season.commands.checks import (
-    confirm_list,
-    remove,
-)
+from fieldcam.season.commands.checks import confirm_list, remove
 from fieldcam.season.commands.disk_space import estimate_capture_bytes
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.history import ClusterHistory, load_block_days, load_history
-from fieldcam.storage.journal.events import (
-    Counted,
-    Kept,
-    PhotoNoted,
-    Skipped,
-    TagCorrected,
-    Undone,
-)
+from fieldcam.storage.journal.events import Counted, Kept, PhotoNoted, Skipped, TagCorrected, Undone
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.types import SavedCapture
 from fieldcam.ui.tui.text.history import format_correction

@@ -14,20 +14,9 @@ from unittest.mock import patch
 
 import pytest
 from support.read_only_folders import read_only
-from support.walks.stored import (
-    SteppingClock,
-    StoredWalk,
-    flip_a_bit,
-    raw_pair,
-    save,
-    small_store,
-)
+from support.walks.stored import SteppingClock, StoredWalk, flip_a_bit, raw_pair, save, small_store
 
-from fieldcam.errors import (
-    DatabaseVersionError,
-    StorageError,
-    StorageFullError,
-)
+from fieldcam.errors import DatabaseVersionError, StorageError, StorageFullError
 from fieldcam.storage.journal.events import BlockCreated, SignedIn
 from fieldcam.storage.store.connection import SCHEMA_VERSION, connect_read_only, fetch_rows
 from fieldcam.storage.store.folder import DiskSpace

@@ -11,9 +11,7 @@ from support.requests import apply, on
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.errors import InvalidResultError
-from fieldcam.season.commands.checks import (
-    remove,
-)
+from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import group_by_analysis

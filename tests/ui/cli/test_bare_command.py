@@ -29,10 +29,7 @@ from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.types import DataKind
 from fieldcam.ui.cli import console, launcher, main
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.dialogs.startup import (
-    MissingImagesPrompt,
-    RecoverPrompt,
-)
+from fieldcam.ui.tui.dialogs.startup import MissingImagesPrompt, RecoverPrompt
 from fieldcam.ui.tui.start_options import StartWalk
 from fieldcam.workflows.walk.setup import WalkSetup
 

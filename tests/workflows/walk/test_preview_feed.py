@@ -23,13 +23,7 @@ from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult, RingSource
 from fieldcam.types.state import CameraState
 from fieldcam.workflows.walk import previews, shutter
-from fieldcam.workflows.walk.messages import (
-    CameraFailed,
-    CameraReady,
-    Previewed,
-    Saved,
-    TaskFailed,
-)
+from fieldcam.workflows.walk.messages import CameraFailed, CameraReady, Previewed, Saved, TaskFailed
 from fieldcam.workflows.walk.previews import PreviewFeed
 
 PREVIEW = make_preview()

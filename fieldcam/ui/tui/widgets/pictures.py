@@ -21,15 +21,7 @@ from textual.widget import Widget
 
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import INK, Canvas, Point, Rect, Size
-from fieldcam.report.photos import (
-    Crop,
-    Patch,
-    Placed,
-    Ring,
-    draw_rings,
-    find_placed,
-    list_extremes,
-)
+from fieldcam.report.photos import Crop, Patch, Placed, Ring, draw_rings, find_placed, list_extremes
 from fieldcam.types import DetectionRef, EntryId, ImageU8
 from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.base_app import BaseApp
