@@ -18,7 +18,7 @@ import numpy as np
 from PIL import Image
 
 from fieldcam.report.canvas import Canvas, Color, Point, Size, measure_pill_px
-from fieldcam.types import DetectionRef, Ellipse, Floats, ImageU8, Region
+from fieldcam.types import Ellipse, Floats, ImageU8, Region
 from fieldcam.types.images import as_rgb
 
 CHOSEN = "#ffffff"
@@ -40,11 +40,8 @@ class Ring:
     outline: Ellipse
     text: str
     color: Color
-    target: DetectionRef | Point | None = None
-    """What a click on a screen means: the fruitlet to select, or the point to tap.
-
-    With None, the click is passed on with its own point.
-    """
+    is_clickable: bool = False
+    """Whether a click on it or on its label stands for its center."""
     is_dashed: bool = False
     """Whether the fruitlet has no size, or is only expected there."""
     is_chosen: bool = False

@@ -526,7 +526,7 @@ class Crew:
             return False
         for ring in sketch.marks.rings:
             gap_px = math.dist(ring.outline.center_px, outline.center_px)
-            if ring.target is not None and gap_px < ring.outline.major_px:
+            if ring.is_clickable and gap_px < ring.outline.major_px:
                 return False  # It is behind another fruit.
         needs_circle = self.orchard.rng.random() < 0.6
         self.walk.measurements = [None, outline, outline] if needs_circle else [outline]

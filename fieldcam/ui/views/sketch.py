@@ -229,10 +229,14 @@ def mark_photo(shown: DisplayedCapture, tone: Tone, chosen: int | None = None) -
     """Yield a ring for each fruitlet of a photo's cluster. `chosen` is a fruitlet's number."""
     for fruitlet in shown.target:
         if (number := shown.numbers.get(fruitlet.id)) is not None:
-            ref = DetectionRef(shown.id, fruitlet.id)
             is_unsized = fruitlet.diameter_mm is None
             yield Ring(
-                fruitlet.get_outline(), str(number), FILLS[tone], ref, is_unsized, number == chosen
+                fruitlet.get_outline(),
+                str(number),
+                FILLS[tone],
+                is_clickable=True,
+                is_dashed=is_unsized,
+                is_chosen=number == chosen,
             )
 
 
@@ -261,7 +265,7 @@ def mark_list(
                 outline,
                 str(row.number),
                 FILLS[Tone.ASK if row.diameter_mm is None else Tone.GOOD],
-                outline.center_px,
+                is_clickable=True,
                 is_dashed=row.diameter_mm is None,
                 is_chosen=row.number == chosen,
                 is_minor=not seen,
@@ -272,7 +276,12 @@ def mark_list(
         outline = fruitlet.get_outline()
         is_chosen = DetectionRef(shown.id, fruitlet.id) == chosen
         yield Ring(
-            outline, UNLISTED, FILLS[Tone.PLAIN], outline.center_px, not is_chosen, is_chosen
+            outline,
+            UNLISTED,
+            FILLS[Tone.PLAIN],
+            is_clickable=True,
+            is_dashed=not is_chosen,
+            is_chosen=is_chosen,
         )
     yield from mark_expected(shown, listed)
 

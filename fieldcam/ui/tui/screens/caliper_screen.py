@@ -16,6 +16,7 @@ from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.queries.history import load_sheet_and_photo
 from fieldcam.types import HIGHEST_TAG_ID, Answer
+from fieldcam.types.results import find_tapped
 from fieldcam.ui.terminal.keys import FRUITLET_BINDINGS
 from fieldcam.ui.terminal.readings import TERMINATORS, parse_reading
 from fieldcam.ui.tui.dialogs import answers
@@ -215,10 +216,10 @@ class CaliperScreen(RoutePage):
             self._picked = self._sheet.rows[event.row].number
             self._redraw()
 
-    def on_picture_picked(self, event: Picture.Picked) -> None:
-        """Select the fruitlet whose ring was clicked."""
-        if self._photo is not None:
-            self._picked = self._photo.numbers.get(event.ref.detection)
+    def on_picture_pointed(self, event: Picture.Pointed) -> None:
+        """Select the fruitlet that was clicked."""
+        if self._photo and (fruitlet := find_tapped(self._photo.target, event.point_px)):
+            self._picked = self._photo.numbers.get(fruitlet.id)
             self._redraw()
 
     def _redraw(self) -> None:

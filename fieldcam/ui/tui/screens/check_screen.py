@@ -230,13 +230,6 @@ class CheckingPage(Page):
         elif view.earlier is not None and event.capture == view.earlier.shown.id:
             self.run_in_check(partial(self.check.tap_earlier, event.point_px))
 
-    def on_picture_picked(self, event: Picture.Picked) -> None:
-        """Select the match whose ring was clicked on the earlier photo."""
-        view = self.check_view
-        if view and view.candidates and (number := view.listed.numbers.get(event.ref)):
-            self._last_press = None, -math.inf
-            self.run_in_check(partial(self.check.select, number))
-
     def on_picture_card_picked(self, event: Picture.CardPicked) -> None:
         """Select the fruitlet whose close-up was clicked."""
         self.run_in_check(partial(self.check.select, event.number))

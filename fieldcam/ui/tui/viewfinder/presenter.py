@@ -114,7 +114,7 @@ class _SketchRenderer:
             return None
         point = at[0] * self.side_px, at[1] * self.side_px
         ring = find_placed(self.placed, point, TAP_SLACK_PX)
-        if ring is not None and ring.target is not None:
+        if ring is not None and ring.is_clickable:
             return ring.outline.center_px
         return self.crop.to_image(*point)
 

@@ -22,7 +22,7 @@ from textual.widget import Widget
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import INK, Canvas, Point, Rect, Size
 from fieldcam.report.photos import Crop, Patch, Placed, Ring, draw_rings, find_placed, list_extremes
-from fieldcam.types import DetectionRef, EntryId, ImageU8
+from fieldcam.types import EntryId, ImageU8
 from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.capabilities import LINK, PROBE
@@ -75,13 +75,6 @@ class Picture(Widget):
 
     cell_px = (1, 2)
     """The columns and rows of picture pixels per cell."""
-
-    @dataclass
-    class Picked(Message):
-        """The message that a fruitlet was clicked."""
-
-        view: "Picture"
-        ref: DetectionRef
 
     @dataclass
     class CardPicked(Message):
@@ -172,21 +165,20 @@ class Picture(Widget):
         self._cells = 0, 0
 
     def on_click(self, event: Click) -> None:
-        """Report the card, the ring or the point that was clicked."""
+        """Report the card or the point that was clicked."""
         point = (event.x + 0.5) * self.cell_px[0], (event.y + 0.5) * self.cell_px[1]
         for number, area in self._drawn.cards.items():
             if area.contains(point):
                 self.post_message(self.CardPicked(number))
                 return
+        if not isinstance(self.sketch, PhotoSketch):
+            return
         # Clicks are known only to the cell.
         ring = find_placed(self._drawn.placed, point, self.cell_px[1] / 2)
-        target = None if ring is None else ring.target
-        if target is None and self._drawn.crop is not None:
-            target = self._drawn.crop.to_image(*point)
-        if isinstance(target, DetectionRef):
-            self.post_message(self.Picked(self, target))
-        elif target is not None and isinstance(self.sketch, PhotoSketch):
-            self.post_message(self.Pointed(self.sketch.shown.id, target))
+        if ring is not None and ring.is_clickable:
+            self.post_message(self.Pointed(self.sketch.shown.id, ring.outline.center_px))
+        elif self._drawn.crop is not None:
+            self.post_message(self.Pointed(self.sketch.shown.id, self._drawn.crop.to_image(*point)))
 
     def render_line(self, y: int) -> Strip:
         """Return one line of the drawing, or of the text that replaces it."""
