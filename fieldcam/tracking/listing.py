@@ -266,9 +266,6 @@ def _list_fruitlet(
     absent = TrackedVisit(Sighting(Presence.FALLEN if had_fallen else Presence.NOT_SEEN))
     today = track.visits.get(scan.day, absent)
     last_mm, rate_mm_per_day, is_uncertain = _measure_growth(track, scan)
-    source = None
-    if today.sighting.diameter_mm is not None:
-        source = today.sighting.source or scan.source
     showing = {ref.view for ref in today.refs}
     expected = [(view, outline) for view, outline in outlines.items() if view not in showing]
     return ListedFruitlet(
@@ -286,7 +283,6 @@ def _list_fruitlet(
         entry_number=today.entry_number,
         is_fall_stated=today.is_fall_stated,
         is_gained=today.is_gained,
-        source=source,
         confidence=today.sighting.confidence,
         expected=() if had_fallen and not showing else tuple(expected),
         is_circled=today.sighting.is_circled,

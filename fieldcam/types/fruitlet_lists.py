@@ -155,8 +155,6 @@ class ListedFruitlet:
 
     The two count once, until the operator says what became of this one.
     """
-    source: SizeSource | None = None
-    """The instrument that gave its diameter, or None if it has none."""
     is_circled: bool = False
     """As in `Sighting`."""
 
@@ -164,12 +162,7 @@ class ListedFruitlet:
     def sighting(self) -> Sighting:
         """Its state and size, as input for the growth model."""
         return Sighting(
-            self.presence,
-            self.diameter_mm,
-            self.confidence,
-            self.sd_mm,
-            self.source,
-            self.is_circled,
+            self.presence, self.diameter_mm, self.confidence, self.sd_mm, is_circled=self.is_circled
         )
 
     @property

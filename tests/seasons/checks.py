@@ -202,7 +202,8 @@ def _check_rows(
         if row.diameter_mm is not None:
             fruit = identify(orchard, season, tag_id, day, row)
             assert fruit is not None, f"2: {problem}"
-            _check_size(season, row)
+            if listed.source is SizeSource.CAMERA:
+                _check_size(season, row)
             error_mm = abs(row.diameter_mm - fruit.get_size_mm(day))
             if error_mm > MAX_SIZE_ERROR_MM:
                 orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
@@ -218,7 +219,7 @@ def _check_rows(
 
 def _check_size(season: StoredSeason, row: ListedFruitlet) -> None:
     """Check that a stereo camera's size is about the mean of those in the row's views."""
-    if row.source is not SizeSource.CAMERA or row.is_circled:
+    if row.is_circled:
         return
     sizes_mm = [_load_detection(season, ref).diameter_mm or 0 for ref in row.refs]
     assert row.diameter_mm is not None

@@ -32,7 +32,7 @@ from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Answer, SizeSource
+from fieldcam.types import Answer
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ScanOutcome
 from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
@@ -280,7 +280,7 @@ class Crew:
     def mistype(self, tag_id: int) -> tuple[int, float] | None:
         """Make a size on a caliper sheet 2 mm too large, and return its number and true size."""
         listed = self._load_list(tag_id)
-        rows = [row for row in listed.fruitlets if row.source is SizeSource.CALIPERS]
+        rows = [row for row in listed.fruitlets if row.entry_number and row.diameter_mm]
         mistyped = None
         if rows and (true_mm := rows[0].diameter_mm):
             self.tell(tag_id, "mistypes a size")

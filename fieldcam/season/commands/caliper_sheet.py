@@ -66,8 +66,8 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
     last_sizes = {}
     for listed_on, scan_list in season.load_lists(tag_id).by_day.items():
         for row in scan_list.fruitlets:
-            if listed_on < day and row.diameter_mm and row.source:
-                last_sizes[row.number] = LastSize(listed_on, row.diameter_mm, row.source)
+            if listed_on < day and row.diameter_mm:
+                last_sizes[row.number] = LastSize(listed_on, row.diameter_mm, scan_list.source)
     listed = season.load_list(tag_id, day)
     is_settled = listed.outcome is ScanOutcome.MEASURED or listed.is_complete
     is_beside_photos = bool(listed.used) and is_settled

@@ -34,7 +34,7 @@ from fieldcam.season.queries.best_views import (
 from fieldcam.season.queries.decoder import load_raw_image, load_rectified_region
 from fieldcam.storage.journal.lists import ClusterLists
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture, SizeSource
+from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.types.images import brighten
 
@@ -168,7 +168,7 @@ def _build_tile(visit: FruitletVisit, comparison: VisitComparison, field_mm: flo
     notes = []
     if not is_today and visit.day != comparison.day_before:
         notes.append(format_day(visit.day))
-    if row.source is SizeSource.CALIPERS:
+    if row.diameter_mm is not None and not row.refs:
         notes.append("hand")
     tile = Tile()
     if row.diameter_mm is not None:

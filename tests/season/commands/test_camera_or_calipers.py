@@ -120,7 +120,7 @@ def test_loop_takes_the_place_of_a_sheet(made: StoredWalk) -> None:
     fill_sheet(visit, 10.5, 6.0)
     circle(made, 0, ring(), 1)
     listed = visit.now.load_list(TAG_ID)
-    assert [row.source for row in listed.fruitlets] == [SizeSource.CAMERA] * 6
+    assert (listed.source, listed.present) == (SizeSource.CAMERA, 6)
 
 
 def test_list_that_was_called_bare_stays_so_beside_a_sheet(made: StoredWalk) -> None:

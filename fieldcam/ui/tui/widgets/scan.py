@@ -131,7 +131,7 @@ def _format_row(row: ListedFruitlet, listed: FruitletList, cutoff_mm_per_day: fl
     if row.diameter_mm is None:
         return _Row(str(row.number), "", "", "", remark)
     sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
-    if row.source is SizeSource.CALIPERS:
+    if listed.source is SizeSource.CALIPERS:
         sd = "hand"
     elif row.is_circled:
         sd = "circle"
