@@ -37,7 +37,7 @@ from torture.paths import IMPORTS
 
 LIMITS = WorkerLimits(pair_s=0.4, first_pair_s=30.0, restarts=100_000)
 LIVES_IN_A_FOLDER = 20
-KEYS = " " * 12 + "\r" * 6 + "rfh+xsukyd\t"
+KEYS = " " * 12 + "\r" * 6 + "rfh=xlucyn\t"
 MAX_S = 0.8
 
 

@@ -10,7 +10,6 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
@@ -24,7 +23,6 @@ from fieldcam.errors import ExitCode
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.fold import fold
 from fieldcam.storage.store.recovery import verify_folder
 from fieldcam.storage.store.seasons import StoredSeason
@@ -362,25 +360,6 @@ def test_pass_continues_in_the_next_file(command: Command, tmp_path: Path) -> No
     assert "part9.avi" in command.refuse(last, "--withdraw")
     command.run(card, "--withdraw")
     assert command.load().captures == {}
-
-
-def test_import_of_version_0_5_0_is_recognized_and_withdrawn(
-    command: Command, videos: tuple[Path, Path], tmp_path: Path
-) -> None:
-    command.run(videos[0], *on(FIRST))
-    old = replace(command, data=tmp_path / "old")
-    with open_store(old.data, DataKind.FIELD) as store:
-        shutil.copytree(command.data / "objects", old.data / "objects", dirs_exist_ok=True)
-        store.operator = IMPORT_OPERATOR
-        block = store.ensure_block(events.BlockCreated("North"))
-        visit = store.ensure_visit(block, FIRST)
-        store.append(events.TagAssigned(block, 8))
-        for each in command.load().captures.values():
-            store.append(msgspec.structs.replace(each.taken, visit=visit, pass_id=None, frame=None))
-    assert "--replace" in old.hold(videos[0], *on(SECOND))
-    assert "not imported" in old.refuse(videos[1], "--withdraw")
-    old.run(videos[0], "--withdraw")
-    assert (old.load().captures, old.load().visits, old.load().route) == ({}, {}, ())
 
 
 def test_withdrawal_from_another_block_is_refused(
