@@ -10,7 +10,6 @@ from functools import cached_property
 from operator import itemgetter
 from typing import NamedTuple
 
-from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Visit
 from fieldcam.storage.store.seasons import StoredSeason
@@ -131,10 +130,6 @@ class VisitState:
     def load_list(self, tag_id: int | None) -> FruitletList:
         """Return a cluster's fruitlet list and next step on this visit."""
         return self.season.load_list(tag_id, self.day)
-
-    def format_nothing_due(self) -> str:
-        """Explain why no cluster is next: list the unfinished ones or say that all are done."""
-        return format_unfinished(self.route) or "All clusters are done."
 
 
 def find_last_walk(store: StoreReader) -> events.WalkOpened | None:

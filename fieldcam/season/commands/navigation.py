@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from fieldcam.camera.autocapture.machine import PhotoRole
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.location import FIRST_TREE, VisitState
+from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
@@ -195,9 +196,8 @@ def check_photo_is_due(now: VisitState) -> None:
     """
     if now.tag_id is None:
         if not now.is_learning:
-            raise ApprovalRequiredError(
-                f"{now.format_nothing_due()} Photograph a cluster that is not on the route?"
-            )
+            left = format_unfinished(now.route) or "All clusters are done."
+            raise ApprovalRequiredError(f"{left} Photograph a cluster that is not on the route?")
         return
     if _is_done(now, now.tag_id):
         raise ApprovalRequiredError(

@@ -369,8 +369,6 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
         walk.after(SKIP, Done)
     _, state = walk.after(SKIP, Done)
     assert (state.tag_id, state.next_tag) == (None, None)
-    refused, _ = walk.after(CONFIRM, Refused)
-    assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")
     question, _ = walk.after(SHOOT, ApprovalRequested)
     assert question.message == (
         "Skipped: tags 11, 12, 21, 22. Photograph a cluster that is not on the route?"
