@@ -4,8 +4,8 @@
 VENV := .venv
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip --disable-pip-version-check
-SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info[:2] < (3, 14))
-PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
+SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info[:2] < (3, 15))
+PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3.14 python3; do \
 	$$p -c '$(SUPPORTED)' >/dev/null 2>&1 && { echo $$p; break; }; done)
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
 WORKERS ?= $(shell nproc)
@@ -100,7 +100,7 @@ docs: $(VENV)/.docs-ready ## Build the documentation in build/docs
 
 # An interrupted setup leaves no marker file, so it is repeated.
 $(VENV)/.created:
-	@test -n "$(PYTHON)" || { echo "fieldcam needs Python 3.11, 3.12 or 3.13, and none of them is on the PATH (set PYTHON=/path/to/python3)." >&2; exit 2; }
+	@test -n "$(PYTHON)" || { echo "fieldcam needs Python 3.11 to 3.14, and none of them is on the PATH (set PYTHON=/path/to/python3)." >&2; exit 2; }
 	@$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || { echo "$(PYTHON) cannot create a virtual environment: install the package python3-venv (on Debian and Ubuntu: sudo apt install python3-venv)." >&2; exit 2; }
 	@echo "Setting up $(VENV) with $$($(PYTHON) --version); this takes a minute or two the first time." >&2
 	$(PYTHON) -m venv --clear $(VENV)

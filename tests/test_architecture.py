@@ -34,6 +34,7 @@ HEAVY = {
     "genicam",
     "onnxruntime",
     "pupil_apriltags",
+    "pyapriltags",
     "scipy",
     "networkx",
     "textual",

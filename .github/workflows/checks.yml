@@ -17,9 +17,11 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # These two run without system packages, as on a newcomer's machine.
+          # These three run without system packages, as on a newcomer's machine. Python 3.14 gets
+          # pyapriltags, and the others pupil-apriltags.
           - { system: ubuntu-latest, python: "3.11", steps: demo test }
           - { system: ubuntu-latest, python: "3.13", steps: demo test runtime }
+          - { system: ubuntu-latest, python: "3.14", steps: demo test }
           - { system: ubuntu-latest, python: "3.12", steps: packages test integration browser docs }
           - { system: ubuntu-latest, python: "3.12", steps: export }
           - { system: windows-latest, python: "3.12", steps: portable }

@@ -7,7 +7,6 @@ as those in the working range.
 """
 
 import math
-import threading
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -16,9 +15,9 @@ from typing import Protocol
 
 import cv2
 import numpy as np
-from pupil_apriltags import Detection, Detector
 
 from fieldcam.types import TAG_SIZE_MM, Calibration, FloatMap, Floats, ImageU8, Region, TagPose
+from fieldcam.vision.apriltag import Detection, SharedDetector
 from fieldcam.vision.calibration.boards import count_markers
 from fieldcam.vision.calibration.rectification import as_gray
 
@@ -222,46 +221,6 @@ def _list_cell_edges(tag_id: int) -> tuple[Floats, Floats]:
     return np.array(points), np.array(normals)
 
 
-class _SafeDetector(Detector):
-    """A detector that frees its C resources in a safe order.
-
-    The library frees the tag family first, although destroying the detector still reads it.
-    """
-
-    def __del__(self) -> None:
-        if self.tag_detector_ptr is None:
-            return
-        self.libc.apriltag_detector_destroy.restype = None
-        self.libc.apriltag_detector_destroy(self.tag_detector_ptr)
-        self.tag_detector_ptr = None
-        while self.tag_families:
-            name, family = self.tag_families.popitem()
-            destroy = getattr(self.libc, f"{name}_destroy")
-            destroy.restype = None
-            destroy(family)
-
-
-class SharedDetector:
-    """A thread-safe detector. The C code processes one image at a time."""
-
-    def __init__(self, families: str, decimation: float = 1.0) -> None:
-        """Create a detector for space-separated `families` that searches at 1 / `decimation`.
-
-        Decoding and corner positions use the full-resolution image.
-        """
-        self._lock = threading.Lock()
-        # The library occasionally crashes with more threads, because its worker pool starts before
-        # its mutexes are initialized (AprilRobotics/apriltag issue 339).
-        self._detector = _SafeDetector(
-            families=families, nthreads=1, quad_decimate=decimation, refine_edges=0
-        )
-
-    def detect(self, gray: ImageU8) -> list[Detection]:
-        """Return all candidates in an (H, W) image, with the library's (4, 2) corners."""
-        with self._lock:
-            return self._detector.detect(gray)
-
-
 @lru_cache
 def _shared_detector(decimation: float) -> SharedDetector:
     return SharedDetector(FAMILY, decimation)
@@ -320,10 +279,8 @@ def _search_region(gray: ImageU8, region: Region | None) -> list[Detection]:
         return []
     x0, y0 = (start_px // ALIGNMENT_PX * ALIGNMENT_PX for start_px in (inside.x0, inside.y0))
     found = _search(np.ascontiguousarray(gray[y0 : inside.y1, x0 : inside.x1]))
-    for detection in found:
-        detection.center += (x0, y0)
-        detection.corners += (x0, y0)
-    return found
+    origin = np.array([x0, y0])
+    return [replace(tag, center=tag.center + origin, corners=tag.corners + origin) for tag in found]
 
 
 def _is_new(detection: Detection, found: Iterable[Detection]) -> bool:
@@ -428,7 +385,7 @@ def detect_other_family(image: ImageU8) -> str:
         return ""
     whole = np.ascontiguousarray(as_gray(image))
     clear = [
-        detection.tag_family.decode()
+        detection.family
         for detection in _other_family_detector().detect(whole)
         if detection.decision_margin >= LOWEST_DECISION_MARGIN
     ]

@@ -1,5 +1,6 @@
 """Tags are detected accurately and without false positives."""
 
+import json
 import re
 import subprocess
 import sys
@@ -216,6 +217,27 @@ def test_photographed_tags_match_the_reference(real: Path, name: str, count: int
         nearest = int(np.argmin(errors))
         assert errors[nearest] < 0.5, f"tag at {corners.mean(axis=0)}"
         assert found[nearest].id == tag_id
+
+
+@pytest.mark.integration
+def test_pyapriltags_reads_the_same_tags(real: Path) -> None:
+    paths = [*(real / PHOTOGRAPHS).glob("*.jpg"), *(real / "fruitlets").glob("*.png")]
+    script = """
+import json, pathlib, sys
+sys.modules["pupil_apriltags"] = None
+from fieldcam.storage.formats.images import read_image
+from fieldcam.vision.tags import detect_tags
+for path in sys.argv[1:]:
+    print(json.dumps(sorted(tag.center_px for tag in detect_tags(read_image(pathlib.Path(path))))))
+"""
+    command = [sys.executable, "-c", script, *map(str, paths)]
+    lines = subprocess.run(command, capture_output=True, check=True).stdout.splitlines()
+    assert len(paths) == 11
+    for path, line in zip(paths, lines, strict=True):
+        centers_px = sorted(tag.center_px for tag in detect_tags(read_image(path)))
+        assert centers_px
+        # A tag that is too small to refine has whole-pixel edges, which the two round differently.
+        assert np.array(json.loads(line)) == pytest.approx(np.array(centers_px), abs=1), path
 
 
 @pytest.mark.integration

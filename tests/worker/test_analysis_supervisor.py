@@ -376,7 +376,14 @@ def test_supervisor_loads_no_vision_library() -> None:
     code = "import fieldcam.worker.supervisor, sys; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     loaded = {name.split(".")[0] for name in done.stdout.split()}
-    assert not loaded & {"cv2", "onnxruntime", "pupil_apriltags", "scipy", "networkx"}
+    assert not loaded & {
+        "cv2",
+        "onnxruntime",
+        "pupil_apriltags",
+        "pyapriltags",
+        "scipy",
+        "networkx",
+    }
 
 
 @pytest.mark.slow

@@ -36,7 +36,12 @@ if TYPE_CHECKING:
 
 MIN_FREE_GB = 3.0
 """A day's walk of 70 clusters takes about 2 GB of raw images."""
-SUPPORTED_MACHINES = (("Linux", "x86_64"), ("Windows", "AMD64"), ("Darwin", "arm64"))
+SUPPORTED_MACHINES = (
+    ("Linux", "x86_64"),
+    ("Linux", "aarch64"),
+    ("Windows", "AMD64"),
+    ("Darwin", "arm64"),
+)
 
 
 def doctor(*, as_json: Json = False, data: DataFolder = None) -> None:
