@@ -48,8 +48,7 @@ _ROOT = Path("/")
 UDEV_RULE_PATH = "/etc/udev/rules.d/60-fieldcam-camera.rules"
 UDEV_RULE = (
     'ACTION!="remove", SUBSYSTEM=="usb", ENV{DEVTYPE}=="usb_device", '
-    'ENV{ID_USB_INTERFACES}=="*:ef0500:*", MODE="0664", GROUP="plugdev", TAG+="uaccess", '
-    'ATTR{power/control}="on"'
+    'ENV{ID_USB_INTERFACES}=="*:ef0500:*", TAG+="uaccess", ATTR{power/control}="on"'
 )
 """The same line as in systemd/60-fieldcam-camera.rules."""
 _USBFS_MEMORY = "/sys/module/usbcore/parameters/usbfs_memory_mb"
@@ -64,7 +63,8 @@ _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
         CameraPermissionError,
         "You do not have permission to use the camera.",
         f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} and then run `sudo udevadm control"
-        " --reload` and reconnect the camera. Without a local login, also join the group plugdev.",
+        " --reload` and reconnect the camera. Without a local login, install all rules of"
+        " `fieldcam camera rule`, and join the group plugdev.",
     ),
     errno.EBUSY: (
         CameraBusyError,

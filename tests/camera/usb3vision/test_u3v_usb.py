@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import errno
+import re
 import subprocess
 import sys
 from array import array
@@ -312,7 +313,9 @@ def test_forbidden_camera_is_listed_with_the_udev_rule() -> None:
 
 def test_printed_udev_rule_matches_the_shipped_one() -> None:
     lines = (ROOT / "systemd" / Path(UDEV_RULE_PATH).name).read_text().splitlines()
-    assert [line for line in lines if "ef0500" in line] == [UDEV_RULE]
+    assert UDEV_RULE in lines
+    # A system without the group drops the whole line.
+    assert not [line for line in lines if "GROUP=" in line and re.search("uaccess|power/", line)]
     assert any("2b03" in line and 'power/control}="on"' in line for line in lines)  # For ZEDs.
 
 
