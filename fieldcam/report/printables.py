@@ -38,6 +38,8 @@ class Paper(Enum):
 
     A4 = (210.0, 297.0)
     LETTER = (215.9, 279.4)
+    EITHER = (210.0, 279.4)
+    """The part that A4 and Letter have in common."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,8 +262,9 @@ def encode_pdf(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
     numbers = range(_FIRST_PAGE, _FIRST_PAGE + 2 * len(sheets), 2)
     kids = " ".join(f"{number} 0 R" for number in numbers)
     # Without PrintScaling some viewers shrink the page to the printer's margins.
+    preferences = "<< /PrintScaling /None /Duplex /Simplex >>"
     bodies = [
-        f"<< /Type /Catalog /Pages {_PAGES} 0 R /ViewerPreferences << /PrintScaling /None >> >>",
+        f"<< /Type /Catalog /Pages {_PAGES} 0 R /ViewerPreferences {preferences} >>",
         f"<< /Type /Pages /Kids [{kids}] /Count {len(sheets)} >>",
         "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>",
     ]

@@ -106,7 +106,7 @@ def calibrate_camera(
     camera: Switch = False,
     views: PositiveCount = 20,
     print_board: Path | None = None,
-    paper: PaperSize = "a4",
+    paper: PaperSize = "either",
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:

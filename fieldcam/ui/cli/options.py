@@ -89,4 +89,6 @@ Stereo = Annotated[Matcher, Parameter(help="The stereo matcher; `sgbm` is the pa
 ModelFolder = Annotated[
     Path | None, Parameter(metavar="DIR", help="A folder of networks (default: those in use).")
 ]
-PaperSize = Annotated[Literal["a4", "letter"], Parameter(help="The paper size.")]
+PaperSize = Annotated[
+    Literal["either", "a4", "letter"], Parameter(help="The paper size. `either` fits on both.")
+]

@@ -13,7 +13,9 @@ from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.ui.cli.console import emit_either, narrate
 from fieldcam.ui.cli.options import DataFolder, Name, PaperSize, TagId, parse_plausible
 
-PRINT_HINT = "Print at 100% without fitting to the page, and check that the ruler measures 100 mm."
+PRINT_HINT = (
+    "Print on one side at 100%, without fitting to the page. The ruler must measure 100 mm."
+)
 
 
 def print_tags(
@@ -26,7 +28,7 @@ def print_tags(
         float, parse_plausible(SETTING_RANGES[Setting.TAG_SIZE_MM], "MM")
     ] = TAG_SIZE_MM,
     block: Name | None = None,
-    paper: PaperSize = "a4",
+    paper: PaperSize = "either",
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:

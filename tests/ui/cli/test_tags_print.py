@@ -162,6 +162,16 @@ def test_size_too_large_for_paper_is_rejected(size_mm: float) -> None:
         make_tag_sheets(0, 1, SheetLayout(Paper.A4, size_mm))
 
 
+@pytest.mark.parametrize("command", [("tags-print",), ("calibrate", "--print-board")])
+def test_default_sheet_fits_both_papers(tmp_path: Path, command: tuple[str, ...]) -> None:
+    out = tmp_path / "sheet.pdf"
+    assert main([*command, str(out)]) == ExitCode.OK
+    box = re.search(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", out.read_bytes())
+    assert box is not None
+    size_mm = np.array([float(side) for side in box.groups()]) / POINTS_PER_MM
+    assert (size_mm < np.minimum(Paper.A4.value, Paper.LETTER.value) + 0.01).all()
+
+
 def test_command_reports_the_written_file(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
