@@ -17,8 +17,22 @@ class UserFolder(Enum):
     STATE = "user_state_path"
 
 
+_SANDBOXES = ("snap", ".snap/data", ".var/app")
+"""The folders in the home directory in which each snap or Flatpak has a home of its own."""
+_XDG_DEFAULTS = {
+    UserFolder.CACHE: ".cache",
+    UserFolder.CONFIG: ".config",
+    UserFolder.DATA: ".local/share",
+    UserFolder.STATE: ".local/state",
+}
+
+
 def get_user_folder(which: UserFolder) -> Path | None:
-    """Return a base folder, or None if there is no home directory, as for a service user."""
+    """Return a base folder, or None if there is no home directory, as for a service user.
+
+    The terminal of a sandboxed editor inherits that editor's private folders. They are ignored,
+    because another terminal would not find the data there, and an update may delete it.
+    """
     # Imported here so that `--help` and shell completion don't wait for it.
     from platformdirs import PlatformDirs
 
@@ -26,6 +40,9 @@ def get_user_folder(which: UserFolder) -> Path | None:
         folder: Path = getattr(PlatformDirs(), which.value)
     except RuntimeError:
         return None
+    home = Path(os.environ.get("HOME", "/"))
+    if which in _XDG_DEFAULTS and any(folder.is_relative_to(home / name) for name in _SANDBOXES):
+        return home / _XDG_DEFAULTS[which]
     return folder
 
 

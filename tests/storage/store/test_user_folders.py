@@ -41,6 +41,23 @@ def test_no_user_directory_requires_explicit_data_folder(tmp_path: Path, kind: D
     assert resolve_data_path(tmp_path / "data", kind) == tmp_path / "data"
 
 
+@pytest.mark.parametrize(
+    ("variable", "expected"),
+    [
+        ("snap/code/200/.local/share", ".local/share"),
+        (".var/app/com.visualstudio.code/data", ".local/share"),
+        ("snapshots/data", "snapshots/data"),
+    ],
+)
+def test_data_is_not_in_the_folder_of_a_sandboxed_editor(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str, expected: str
+) -> None:
+    monkeypatch.delenv("FIELDCAM_DATA", raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / variable))
+    assert find_data_path(None) == tmp_path / expected / "fieldcam"
+
+
 def test_new_data_folder_is_private(tmp_path: Path) -> None:
     made = tmp_path / "made"
     made.mkdir(mode=0o750)
