@@ -178,6 +178,16 @@ def find_name_problem(path: Path) -> str:
 # Drives
 
 
+def is_writable(path: Path) -> bool:
+    """Return whether the effective user has permission to write to a file or folder."""
+    return os.access(path, os.W_OK, effective_ids=not IS_WINDOWS)
+
+
+def is_root_in_user_folder(folder: Path) -> bool:
+    """Return whether root runs this process, and an existing folder belongs to another user."""
+    return sys.platform != "win32" and os.geteuid() == 0 and folder.stat().st_uid != 0
+
+
 def is_out_of_inodes(folder: Path) -> bool:
     """Return whether a folder's file system can't hold another file, however small."""
     if sys.platform == "win32":

@@ -298,6 +298,26 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
     return content
 
 
+def check_ownership(folder: Path) -> None:
+    """Raise StorageError unless this user can write to all of a data folder, and so can its owner.
+
+    Root is refused in another user's folder, whose owner could not add to what root creates there.
+    """
+    if not (folder / MARKER_NAME).exists():
+        return
+    if system.is_root_in_user_folder(folder):
+        raise StorageError(
+            f"{folder} belongs to another user, who could not write to what root stores there.",
+            "Run fieldcam as that user, without sudo. For camera access, see `fieldcam doctor`.",
+        )
+    for part in (*folder.glob("objects"), *folder.glob("objects/??"), *folder.glob(LOG_NAME)):
+        if not system.is_writable(part):
+            raise StorageError(
+                f"You may not write to {part}, so photos could not be saved.",
+                f'If it belongs to another user, run: sudo chown -R $USER: "{folder}"',
+            )
+
+
 class FolderLock:
     """A shared lock on a data folder, which can be made exclusive for cleanup.
 
@@ -306,6 +326,8 @@ class FolderLock:
 
     def __init__(self, folder: Path) -> None:
         path = folder / LOCK_NAME
+        if system.is_writable(folder):  # Otherwise the error below has the better remedy.
+            check_ownership(folder)
         try:
             self._descriptor = system.open_descriptor(path, os.O_RDWR | os.O_CREAT)
         except OSError as error:

@@ -122,13 +122,14 @@ def check_sleep() -> Check:
 def check_data_folder(data: Path) -> Check:
     """Check that the data folder supports durable files and a database."""
     from fieldcam.storage.store.connection import check_disk
-    from fieldcam.storage.store.folder import read_data_kind
+    from fieldcam.storage.store.folder import check_ownership, read_data_kind
 
     probe = data / f".probe-{uuid4().hex}"
     started = perf_counter()
     try:
         check_not_in_cloud(data)
         read_data_kind(data)  # This refuses the folder of another version.
+        check_ownership(data)
         write_durably(probe, b"fieldcam")
         probe.unlink()
         took_ms = (perf_counter() - started) * 1000

@@ -10,6 +10,7 @@ from fieldcam.camera.rig.settings import settings_paths
 from fieldcam.camera.usb3vision.devices import get_cache_folder
 from fieldcam.errors import ExitCode, InputError, StorageError
 from fieldcam.storage.store.folder import find_data_path, open_data_folder, resolve_data_path
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 from fieldcam.ui.cli.checks import Health
 from fieldcam.ui.cli.doctor import check_data_folder
@@ -160,3 +161,27 @@ def test_doctor_follows_a_link_into_a_cloud_drive(tmp_path: Path) -> None:
     (tmp_path / "pCloudDrive").mkdir()
     (tmp_path / "orchard").symlink_to(tmp_path / "pCloudDrive")
     assert check_data_folder(tmp_path / "orchard").health is Health.BAD
+
+
+def test_root_is_refused_in_the_data_folder_of_a_user(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_store(tmp_path, DataKind.FIELD).close()
+    if os.geteuid() == 0:
+        os.chown(tmp_path, 65534, 65534)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    with pytest.raises(StorageError, match="without sudo"):
+        open_store(tmp_path, DataKind.FIELD)
+    assert check_data_folder(tmp_path).health is Health.BAD
+
+
+def test_unwritable_folder_of_photos_is_found_before_the_walk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_store(tmp_path, DataKind.FIELD).close()
+    (locked := tmp_path / "objects" / "a7").mkdir(parents=True)
+    # Permissions would not stop root, who may run this test.
+    monkeypatch.setattr(os, "access", lambda path, *_, **__: path != locked)
+    with pytest.raises(StorageError, match="chown"):
+        open_store(tmp_path, DataKind.FIELD)
+    assert check_data_folder(tmp_path).health is Health.BAD
