@@ -3,11 +3,13 @@
 import logging
 import os
 import sys
+import traceback
 from pathlib import Path
 
+from fieldcam._util import system
 from fieldcam._util.paths import UserFolder, get_temp_folder, get_user_folder
 from fieldcam._version import __version__
-from fieldcam.errors import FieldcamError, InternalError
+from fieldcam.errors import FieldcamError, InternalError, UnsupportedSystemError
 
 
 def log_internal_error(error: Exception) -> str:
@@ -18,14 +20,38 @@ def log_internal_error(error: Exception) -> str:
     )
 
 
+def explain_import_error(error: Exception) -> UnsupportedSystemError | None:
+    """Return the error for a library that this system cannot load, or None for any other cause."""
+    if not isinstance(error, ImportError):
+        return None
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    # The library is the first one whose import was under way, or else the one that was not found.
+    loading = [
+        frame.f_globals["__name__"] for frame in frames if frame.f_code.co_name == "<module>"
+    ]
+    packages = (name.partition(".")[0] for name in (*loading, error.name or ""))
+    own = {"", "fieldcam", "__main__", *sys.stdlib_module_names}
+    library = next((package for package in packages if package not in own), None)
+    if library is None:
+        return None
+    remedy = "Install any system library that this names, or else install fieldcam again."
+    if system.IS_WINDOWS:
+        remedy = "Install the Microsoft Visual C++ Redistributable, or else fieldcam again."
+    cause = " ".join(str(error).split()).rstrip(".")
+    return UnsupportedSystemError(f"The library {library} cannot be loaded: {cause}.", remedy)
+
+
 def as_fieldcam_error(error: Exception) -> FieldcamError:
     """Return an error that can be shown to the operator.
 
-    A FieldcamError is returned as it is. Any other exception is a bug: its traceback is
-    logged, and an InternalError that names the log file is returned.
+    A FieldcamError is returned as it is, and a library that cannot be loaded is named. Any other
+    exception is a bug: its traceback is logged, and an InternalError that names the log file is
+    returned.
     """
     if isinstance(error, FieldcamError):
         return error
+    if (unloadable := explain_import_error(error)) is not None:
+        return unloadable
     internal = InternalError(
         f"Internal error ({type(error).__name__}).",
         f"Try again, and send {_append_to_log(error)} to the developers.",

@@ -13,6 +13,7 @@ from typing import Protocol
 import msgspec
 
 from fieldcam import errors
+from fieldcam._util.crash_log import explain_import_error
 from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
 from fieldcam.types import (
@@ -171,6 +172,8 @@ class Service:
         except FieldcamError as error:
             return encode_reply(error)
         except Exception as error:  # This is the process boundary, so no caller could report it.
+            if (unloadable := explain_import_error(error)) is not None:
+                return encode_reply(unloadable)
             traceback.print_exc()
             message = f"The analysis failed: {type(error).__name__}: {error}."
             hint = "The photo is saved. Please report this with the analysis log."

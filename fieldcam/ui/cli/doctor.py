@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import platform
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -17,6 +17,7 @@ from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Json
 from fieldcam._util.cores import count_walk_threads
+from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, sanitize
 from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, UsbLibraryError
@@ -53,27 +54,24 @@ def doctor(*, as_json: Json = False, data: DataFolder = None) -> None:
 
 
 def run_checks(data: Path) -> Iterator[Check]:
-    """Run all checks, the quick ones first."""
-    yield _check_machine()
-    yield check_clock()
-    yield check_data_folder(data)
-    yield _check_free_space(data)
-    models = None
-    try:
-        models = _load_verified_models(data)
-    except FieldcamError as error:
-        yield Check("networks", Health.BAD, str(error))
-    if models is not None:
-        yield Check("networks", Health.GOOD, f"intact. {models.notice}")
-        yield from _run_self_test(models)
-    yield (calibration := check_calibration(data))
-    if calibration.health is Health.GOOD:
-        yield check_accuracy(data)
-    if system.IS_LINUX:
-        yield from check_cameras(data)
-        yield from check_genicam()
-    yield check_sound()
-    yield check_sleep()
+    """Run all checks, the quick ones first. One that raises an error is reported as bad."""
+    checks: dict[str, Callable[[], Iterable[Check]]] = {
+        "machine": lambda: [_check_machine()],
+        "clock": lambda: [check_clock()],
+        "data folder": lambda: [check_data_folder(data)],
+        "disk": lambda: [_check_free_space(data)],
+        "networks": lambda: _check_networks(data),
+        "calibration": lambda: _check_calibration_and_accuracy(data),
+        "camera": lambda: check_cameras(data) if system.IS_LINUX else [],
+        "genicam": lambda: check_genicam() if system.IS_LINUX else [],
+        "sound": lambda: [check_sound()],
+        "sleep": lambda: [check_sleep()],
+    }
+    for name, run_check in checks.items():
+        try:
+            yield from run_check()
+        except (FieldcamError, ImportError) as error:
+            yield Check(name, Health.BAD, str(as_fieldcam_error(error)))
 
 
 def _check_machine() -> Check:
@@ -147,12 +145,13 @@ def _check_free_space(data: Path) -> Check:
     return Check("disk", health, f"{free_gb:.1f} GB free")
 
 
-def _load_verified_models(data: Path) -> Models:
-    """Find the data folder's networks and verify their hashes, or raise ModelError."""
+def _check_networks(data: Path) -> Iterator[Check]:
+    """Verify the hashes of the data folder's networks and try them, or raise ModelError."""
     models = find_models(data)
     for model in models.files:
         verify_model(model)
-    return models
+    yield Check("networks", Health.GOOD, f"intact. {models.notice}")
+    yield from _run_self_test(models)
 
 
 def _run_self_test(models: Models) -> Iterator[Check]:
@@ -186,6 +185,12 @@ def _run_self_test(models: Models) -> Iterator[Check]:
     text = f"a pair with {format_count(len(result.target), 'fruitlet')} took {took_s:.2f} s"
     health = Health.GOOD if took_s <= MAX_VIEW_S and result.target else Health.WARNING
     yield Check("self-test", health, f"{text} on {format_count(threads, 'thread')}")
+
+
+def _check_calibration_and_accuracy(data: Path) -> Iterator[Check]:
+    yield (calibration := check_calibration(data))
+    if calibration.health is Health.GOOD:
+        yield check_accuracy(data)
 
 
 def check_calibration(data: Path) -> Check:

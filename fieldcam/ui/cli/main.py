@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fieldcam._util import system
 from fieldcam._util.command_line import parse_command
-from fieldcam._util.crash_log import log_internal_error
+from fieldcam._util.crash_log import explain_import_error, log_internal_error
 from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.errors import SIGNAL_EXIT_BASE, ExitCode, FieldcamError, OutputError, SignalInterrupt
 from fieldcam.ui.cli.commands import build_app
@@ -50,6 +50,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         _discard_output()
         return ExitCode.OK
     except Exception as error:  # The operator must never see a traceback.
+        if (unloadable := explain_import_error(error)) is not None:
+            narrate(f"fieldcam: {unloadable}")
+            return unloadable.exit_code
         narrate(f"fieldcam: {log_internal_error(error)}")
         return ExitCode.INTERNAL
 
