@@ -27,8 +27,9 @@ from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.sync_control import SyncControl
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
+from fieldcam.ui.tui.widgets.basic import TopBar
 from fieldcam.ui.views.band import Tune
-from fieldcam.ui.views.notices import Notice, to_notice
+from fieldcam.ui.views.notices import LOW_BATTERY, Notice, to_notice
 from fieldcam.vision.model_registry import Models
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.interface import Walk
@@ -59,6 +60,7 @@ class WalkApp(BaseApp[None]):
         self._warnings: deque[str] = deque()
         self._frame: messages.Previewed | None = None
         """The newest live frame that is not shown yet."""
+        self._is_battery_low = False
 
     # The walk's events.
 
@@ -120,7 +122,7 @@ class WalkApp(BaseApp[None]):
     def _announce(self, notice: Notice) -> None:
         """Play a notice's sound, and show it on all open screens."""
         if notice.tune is not None:
-            self.play(notice.tune)
+            self.play(notice.tune, notice.speech)
         for screen in self.mounted_screens:
             if not notice.is_routine or isinstance(screen, WalkScreen):
                 screen.show_notice(notice)
@@ -129,6 +131,14 @@ class WalkApp(BaseApp[None]):
         """Play a tune and say some words, unless the sound is off."""
         if Switch.MUTE not in self.switches:
             self.sound.run(tune, words)
+
+    def on_top_bar_battery_read(self, reading: TopBar.BatteryRead) -> None:
+        """Announce a battery that has become low, once a walk is there to show it."""
+        if self.state is None:
+            return
+        if reading.is_low and not self._is_battery_low:
+            self._announce(LOW_BATTERY)
+        self._is_battery_low = reading.is_low
 
     def warn(self, text: str) -> None:
         """Show a problem with the computer, once a screen can. Any thread may call this."""

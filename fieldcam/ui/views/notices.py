@@ -22,6 +22,13 @@ class Notice:
     """Whether something could not be written."""
     is_routine: bool = False
     """Whether the band says the same, so that it needs no line of its own."""
+    speech: str = ""
+    """What is said after the tune."""
+
+
+LOW_BATTERY = Notice(
+    "The battery is low. Charge or change it.", bad=True, tune=Tune.ERROR, speech="battery low"
+)
 
 
 def to_notice(event: messages.Message) -> Notice | None:

@@ -96,10 +96,9 @@ def read_batteries(folder: Path = SUPPLIES) -> tuple[Battery, ...]:
 
 
 def is_battery_low(batteries: Sequence[Battery]) -> bool:
-    """Return whether the machine has batteries, and all of them are low and discharging."""
-    return bool(batteries) and all(
-        battery.percent < LOW_PERCENT and battery.status == "discharging" for battery in batteries
-    )
+    """Return whether all batteries are low and any discharges. Two are used in turn."""
+    is_discharging = any(battery.status == "discharging" for battery in batteries)
+    return is_discharging and all(battery.percent < LOW_PERCENT for battery in batteries)
 
 
 def _read_battery(supply: Path) -> Battery | None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -20,6 +21,8 @@ from fieldcam.ui.tui.text.device import (
     describe_disk,
     describe_worker,
 )
+from fieldcam.ui.tui.widgets import basic
+from fieldcam.ui.views.band import Tune
 from fieldcam.vision.calibration.drift import TagSizes
 from fieldcam.workflows.walk.device_status import Battery, Disk
 from fieldcam.workflows.walk.messages import Refused
@@ -99,3 +102,22 @@ def test_items_that_need_attention_are_marked() -> None:
         good[5].text
         == "OK: -0.5% off; -0.5% is normal because the tag's white areas bleed into the black"
     )
+
+
+def test_low_battery_is_announced_once(state: WalkState, monkeypatch: pytest.MonkeyPatch) -> None:
+    batteries = [Battery(3, "discharging"), Battery(80, "not charging")]
+    monkeypatch.setattr(basic, "read_machine_status", lambda: (datetime.now(), tuple(batteries)))
+
+    async def read_again(driven: AppDriver) -> int:
+        driven.app.screen.query_one(basic.TopBar).on_mount()
+        await driven.settle()
+        return driven.sound.played.count(Tune.ERROR)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        assert await read_again(driven) == 0
+        batteries[1] = Battery(5, "not charging")
+        assert [await read_again(driven), await read_again(driven)] == [1, 1]
+        assert "battery is low" in driven.text
+
+    drive(SMALL, script)

@@ -1,6 +1,7 @@
 """The widgets that all screens share: text, buttons, tables, the band, top bar and footer."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import date, datetime
 from typing import ClassVar
 
@@ -203,6 +204,12 @@ class RouteProgress(ProgressBar):
 class TopBar(Horizontal):
     """The block and day, the place on the route, what is to sync or running low, and the time."""
 
+    @dataclass
+    class BatteryRead(Message):
+        """The batteries were read."""
+
+        is_low: bool
+
     _day: date | None = None
     _now = datetime.max
 
@@ -264,6 +271,7 @@ class TopBar(Horizontal):
             self.query_one("#clock", PlainText).update(f"{now:%H:%M}")
             self._set("battery", " ".join(f"{battery.percent}%" for battery in found))
             self.query_one("#battery").set_class(is_battery_low(found), "-bad")
+            self.app.post_message(self.BatteryRead(is_battery_low(found)))
 
 
 def read_machine_status() -> tuple[datetime, tuple[Battery, ...]]:
