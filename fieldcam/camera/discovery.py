@@ -127,7 +127,7 @@ def choose_calibrated_mode(device: UvcDevice, data: Path | None) -> Mode:
         if data is not None and (path := find_current_calibration(data)) is not None:
             size_px = load_camera(path).size_px
             serials = read_serials(path)
-    if serials not in (None, (device.serial, device.serial)):
+    if device.serial and serials not in (None, (device.serial, device.serial)):
         size_px = None
     mode = device.choose_mode(size_px)
     is_coarse = bool(device.format_warning(mode))

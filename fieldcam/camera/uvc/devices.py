@@ -65,7 +65,7 @@ class UvcDevice:
     name: str
     usb_id: str
     serial: str
-    """The USB serial number, or `usb_id` if the camera has none."""
+    """The USB serial number, or `usb_id` if the camera has none. It is "" if it is unknown."""
     speed_mbps: float | None
     modes: tuple[Mode, ...] = ()
     is_busy: bool = False
@@ -86,7 +86,7 @@ class UvcDevice:
     @property
     def has_own_serial(self) -> bool:
         """Whether `serial` may tell it from another camera of its model."""
-        return self.serial not in (self.usb_id, *SHARED_SERIALS)
+        return self.serial not in ("", self.usb_id, *SHARED_SERIALS)
 
     def is_named(self, name: str) -> bool:
         """Return whether `name` is the camera's serial number or a path of its device file."""
@@ -157,6 +157,11 @@ def choose_device(
         name: The serial number or path in camera.toml. That camera is used whatever its shape.
         last: The camera that was in use before, which is preferred.
     """
+    if last is not None:
+        same_model = [device for device in devices if device.usb_id == last.usb_id]
+        # A ZED's serial number comes and goes with its motion sensor.
+        if len(same_model) == 1 and "" in (last.serial, same_model[0].serial):
+            return same_model[0]
     wanted = [
         device
         for device in devices
@@ -191,9 +196,10 @@ def _inspect(entry: Path) -> UvcDevice | None:
     if not _read_attribute(usb / "idVendor"):
         return None
     usb_id = _read_usb_id(usb)
-    serial = _read_attribute(usb / "serial")
-    if usb_id in ZED_SENSOR_IDS and len(sensors := _find_usb_devices(ZED_SENSOR_IDS[usb_id])) == 1:
-        serial = _read_attribute(sensors[0] / "serial")
+    serial = _read_attribute(usb / "serial") or usb_id
+    if usb_id in ZED_SENSOR_IDS:
+        sensors = _find_usb_devices(ZED_SENSOR_IDS[usb_id])
+        serial = _read_attribute(sensors[0] / "serial") if len(sensors) == 1 else ""
     speed = _read_attribute(usb / "speed")
     links = (link for folder in STABLE_FOLDERS for link in _list_folder(folder))
     device = UvcDevice(
@@ -201,7 +207,7 @@ def _inspect(entry: Path) -> UvcDevice | None:
         path=next((str(link) for link in links if link.resolve().name == entry.name), node),
         name=_read_attribute(usb / "product") or f"Camera {usb_id}",
         usb_id=usb_id,
-        serial=serial or usb_id,
+        serial=serial,
         speed_mbps=float(speed) if speed.replace(".", "", 1).isdecimal() else None,
     )
     try:

@@ -64,7 +64,7 @@ class LatestCalibration:
     def check_serials(self, serials: tuple[str, str]) -> str:
         """Return a warning if the calibration is for other (left, right) serials, or else ""."""
         calibrated = self._refresh().serials
-        if calibrated is None or calibrated == serials:
+        if calibrated is None or calibrated == serials or not all(serials):
             return ""
         if calibrated == serials[::-1]:
             return "The left and right cameras were swapped after calibration. Calibrate again."

@@ -51,6 +51,7 @@ from fieldcam.errors import (
     IncompleteFrameError,
     LatePhotoError,
 )
+from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.formats.images import decode_capture, decode_stored
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.store import open_store
@@ -354,6 +355,25 @@ def test_zed_takes_only_its_own_file_and_uses_1080p(bus: VideoBus, tmp_path: Pat
     installed = json.loads(run(bus, *command, own).stdout)
     assert installed["size_px"] == [1920, 1080]
     assert read_serials(Path(installed["out"]) / "calibration.yml") == ("10025962",) * 2
+
+
+def test_zed_is_the_same_camera_without_its_motion_sensor(
+    bus: VideoBus, app: FunctionProcess, tmp_path: Path
+) -> None:
+    bus.add_usb_device("1-9", "2b03:f681", serial="10025962")
+    camera = bus.plug(Camera(ZED, "ZED-M", "", 5000, "2b03:f682"))
+    data, factory = tmp_path / "data", tmp_path / "SN10025962.conf"
+    factory.write_text(ZED_FILE.read_text() + ZED_FILE.read_text().replace("2K", "FHD"))
+    assert run(bus, "--data", data, "calibrate", factory).returncode == ExitCode.OK
+    _, size_px = app.call(App.open, data)
+    bus.unplug(camera)
+    (bus.root / "sys/bus/usb/devices/1-9").unlink()
+    bus.plug(camera)
+    serials, new_size_px = app.call(App.reopen)
+    assert new_size_px == size_px
+    with open_store(data, DataKind.FIELD) as store:
+        assert not LatestCalibration(store).check_serials(serials)
+        assert LatestCalibration(store).check_serials(("1267", "1267"))
 
 
 def test_calibration_screen_keeps_no_pair_before_the_focus_is_locked(

@@ -148,7 +148,9 @@ class CalibrationDocument:
     def serials(self) -> tuple[str, str] | None:
         """Return the left and right serial numbers, or None if the file lacks them."""
         left, right = (self.entries.get(key) for key in SERIALS)
-        return (left, right) if isinstance(left, str) and isinstance(right, str) else None
+        if isinstance(left, str) and isinstance(right, str) and left and right:
+            return left, right
+        return None
 
     def _checked_size(self, width: Array, height: Array) -> tuple[int, int]:
         """Convert one-element width and height arrays to integers, rejecting invalid sizes."""
