@@ -49,6 +49,7 @@ from fieldcam.storage.spreadsheets.layouts import (
     name_fruit_by_row,
     parse_cells,
     parse_size_cell,
+    visit_columns,
 )
 from fieldcam.storage.spreadsheets.ledger import (
     IGNORE,
@@ -381,7 +382,8 @@ def _account_for(
     patterns = RowPatterns(map(_label_size, cells))
     ledger.close_formats(table, sized, patterns, roles)
     _leave_out_notes(table, ledger)
-    questions.add(*ledger.check_table(table, sized, labeled, table.column(FRUIT) is not None))
+    has_fruit_rows = bool(table.column(FRUIT) or visit_columns(table))
+    questions.add(*ledger.check_table(table, sized, labeled, has_fruit_rows))
     ledger.close_table(table, patterns)
     states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
     return [replace(k, code=states[k.address[0]]) if k.address[0] in states else k for k in cells]

@@ -552,13 +552,11 @@ def _detect_layout(
 ) -> Callable[[TableRow], Iterator[_SizeColumn]]:
     """Recognize the table's layout, and return a function that lists a row's size columns."""
     visits = visit_columns(table)
+    fruit = table.column(FRUIT)
+    if fruit and not any(row.cells[fruit] for row in table.rows):
+        fruit = None
     if visits and all(map(is_visit_number, visits)):
-        return partial(
-            _wide_layout,
-            table,
-            _require_column(table, FRUIT),
-            _dates_from_option(table, visits, dates),
-        )
+        return partial(_wide_layout, table, fruit, _dates_from_option(table, visits, dates))
     if dates:
         raise MissingDatesError(f"{table.name} already contains dates.", "Omit --dates.")
     if visits:
@@ -567,7 +565,7 @@ def _detect_layout(
             for visit, column in visits.items()
             if not is_visit_number(visit)  # A form keeps these for the visits still to come.
         }
-        return partial(_wide_layout, table, _require_column(table, FRUIT), days)
+        return partial(_wide_layout, table, fruit, days)
     if fruit_columns := find_fruit_columns(table):
         return partial(_cluster_layout, table, fruit_columns)
     columns = [*DIAMETER, *list_size_columns(table)]
@@ -592,17 +590,21 @@ def _long_layout(table: HeadedTable, diameter: str, row: TableRow) -> Iterator[_
 
 
 def _wide_layout(
-    table: HeadedTable, fruit: str, days: Mapping[str, DateCell], row: TableRow
+    table: HeadedTable, fruit: str | None, days: Mapping[str, DateCell], row: TableRow
 ) -> Iterator[_SizeColumn]:
-    """Yield the size columns of the layout with a row for each fruitlet."""
+    """Yield the size columns of the layout with a row for each fruitlet.
+
+    `fruit` is the column with the fruitlets' names, or None if they have none.
+    """
     states = _columns_with_prefix(table, STATE)
     certainties = _columns_with_prefix(table, CERTAINTY)
-    name = normalize_fruit_name(row.name(fruit))
-    if not name and any(row.cells[column] for column in days):
+    name = normalize_fruit_name(row.name(fruit)) if fruit else ""
+    has_entries = any(row.cells[column] for column in days)
+    if fruit and not name and has_entries:
         raise InputError(f"{row.location}: the fruit has no name.")
     for column, day in days.items():
         state = states.get(day.text)
-        if name and (not states or (state and row.cells[state])):
+        if (name or has_entries) and (not states or (state and row.cells[state])):
             yield _SizeColumn(column, name, day, state, certainties.get(day.text))
 
 

@@ -887,3 +887,20 @@ def test_date_in_only_one_row_is_reported(tmp_path: Path) -> None:
     rows[130] = rows[130].replace("-05-", "-06-")
     with pytest.raises(InputError, match="line 132"):
         read(tmp_path, "date,cluster,fruit,diameter_mm\n" + "".join(rows))
+
+
+@pytest.mark.parametrize(
+    ("text", "dates"),
+    [
+        ("cluster,2026-05-10,2026-05-14\n17,8.5,11.0\n17,7.0,\n18,9.1,12.0\n", ()),
+        ("cluster,2026-05-10,2026-05-14\n17,7.0,11.0\n,8.5,\n18,9.1,12.0\n", ()),
+        ("cluster,fruit,2026-05-10,2026-05-14\n17,,8.5,11.0\n17,,7.0,\n18,,9.1,12.0\n", ()),
+        ("cluster,diam.1,diam.2\n17,8.5,11.0\n17,7.0,\n18,9.1,12.0\n", (FIRST, SECOND)),
+    ],
+)
+def test_wide_table_without_fruit_names_is_matched_by_size_order(
+    tmp_path: Path, text: str, dates: Sequence[date]
+) -> None:
+    table = read(tmp_path, text, dates)
+    assert sizes(table.record) == EXPECTED
+    assert any("size order" in note for note in table.notes)
