@@ -85,6 +85,14 @@ _REMARK_IN_LABEL = re.compile(r"[(*?=]")
 _FIELD_BOOK_FIELD = re.compile(
     r"value|person|collector|location|geo_coordinates|number|rep|device_name|attached_\w+"
 )
+_FORM_FIELD = re.compile(
+    r"submissiondate|submitter(?:id|name)|meta[-/]instance(?:id|name)|attachments\w+|deviceid|edits"
+    r"|formversion|_id|_uuid|_index|_submission_\w+|_submitted_by|__version__"
+    r"|_parent_\w+|parent_key"
+)
+"""What ODK and KoboToolbox add to each submission. Its review state may matter, and is not here."""
+_PARENT_COLUMNS = ("_parent_index", "parent_key", "parentglobalid")
+"""What links a form's repeat group to its submissions, in KoboToolbox, ODK and Survey123."""
 Ledgers = Mapping[str | None, Ledger]
 """The ledger of each sheet, by its title."""
 
@@ -298,6 +306,13 @@ def _select_tables(
             ledger.leave_out(ledger.find(), f"sheet {title}", Omission.USER)
         elif ledger.sheet.rows and (table := find_caliper_table(ledger.sheet, roles)):
             found.append(table)
+    for table in found:
+        if (link := table.column(_PARENT_COLUMNS)) and not table.column(CLUSTER):
+            raise InputError(
+                f"{table.name} is a form's repeat group, which has no clusters or dates.",
+                f"Add the columns date, tree and cluster, and look them up by {link}. Then save"
+                " that sheet alone, as CSV.",
+            )
     if not found:
         top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
         raise InputError(
@@ -403,11 +418,12 @@ def _has_remark(label: str, ledger: Ledger) -> bool:
 
 
 def _leave_out_notes(table: HeadedTable, ledger: Ledger) -> None:
-    """Leave out the places for notes and Field Book's other fields, unless they mention a mark."""
+    """Leave out the places for notes and an app's own fields, unless they mention a mark."""
     sheet = table.sheet
     printed = NOT_READ, LEGEND.lower()
     rows = [row.number for row in sheet.rows if row.cells[0].lower().endswith(NOT_READ)]
     columns = {k for k, name in enumerate(table.names) if name.replace("_", " ").endswith(NOT_READ)}
+    columns |= {k for k, name in enumerate(table.names) if _FORM_FIELD.fullmatch(name)}
     below = ledger.find(row.number for row in sheet.rows[table.header.start :])
     is_export = is_field_book(table)
     if is_export:

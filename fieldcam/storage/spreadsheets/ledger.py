@@ -46,6 +46,8 @@ SUMMARY = re.compile(
 )
 _NUMBER = re.compile(r"([+-]?\d{1,9}(?:[.,]\d+)?)\s?(?:mm)?", re.IGNORECASE)
 _ANY_NUMBER = re.compile(r"(?<![\w.,-])-?\d{1,3}(?:[.,]\d+)?(?![\d:-]|st|nd|rd|th)")
+_IDENTIFIER = re.compile(r"[\w-]{12,}")
+"""A word that is too long to be a size with its unit, such as a UUID."""
 _NOT_A_SIZE = re.compile(
     r"%|/ ?day|growth|rate|diff|change|gain|increase|delta|temp|time|lat\b|lon|gps|(?:\b|_)id\b",
     re.I,
@@ -437,7 +439,8 @@ def _may_be_sizes(texts: Sequence[str], heading: str) -> bool:
     enough = 1 if any(number % 1 for number in likely) else MIN_SAMPLE
     if len(likely) >= max(len(numbers) / 2, enough) and "%" not in heading:
         return not _are_labels(numbers)
-    found = (_ANY_NUMBER.findall(text) for text in texts if not is_date_like(text))
+    remarks = (_IDENTIFIER.sub("", text) for text in texts if not is_date_like(text))
+    found = map(_ANY_NUMBER.findall, remarks)
     others = _parse_numbers(matches[-1] for matches in found if matches)
     return len(others) >= MIN_SAMPLE and not (_NOT_A_SIZE.search(heading) or _are_labels(others))
 

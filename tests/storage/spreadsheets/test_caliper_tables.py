@@ -4,8 +4,10 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
+from hashlib import sha256
 from io import BytesIO
 from pathlib import Path
+from uuid import UUID
 from zipfile import ZipFile
 
 import pytest
@@ -904,3 +906,20 @@ def test_wide_table_without_fruit_names_is_matched_by_size_order(
     table = read(tmp_path, text, dates)
     assert sizes(table.record) == EXPECTED
     assert any("size order" in note for note in table.notes)
+
+
+def test_identifiers_and_timestamps_of_a_form_are_not_unread(tmp_path: Path) -> None:
+    lines = ["SubmissionDate,date,cluster,fl1,fl2,KEY,SubmitterName"]
+    for index in range(80):
+        key = UUID(bytes=sha256(bytes([index])).digest()[:16])
+        day, size_mm = ((FIRST, 7.5), (SECOND, 9.5))[index // 40]
+        stamp = f"{day}T22:10:{index % 30:02d}.000Z"
+        lines.append(f"{stamp},{day},{index % 40},{size_mm},6.1,uuid:{key},Crew {index % 3}")
+    table = read(tmp_path, "\n".join(lines))
+    assert len(table.record.fruitlets) == 80
+    assert table.summary is not None and not table.summary.unread
+
+
+def test_repeat_group_of_a_form_is_refused_with_the_columns_that_it_needs(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="look them up by _parent_index"):
+        read(tmp_path, "fruit,diameter,_index,_parent_index\n1,7.8,1,1\n2,6.3,2,1\n")
