@@ -56,6 +56,8 @@ A spur sways as a whole, so the fruit of other spurs moves more, in proportion t
 BETWEEN_VIEWS = MotionPrior((0, 30, 60, 90), 0.3, 0.9, 0.25, 6.0)
 BETWEEN_PASSES = MotionPrior((0,), 0.3, 0.5, 0.15, 6.0, log_scale_sd=0.02)
 """Two passes see a cluster from the same side, and its card may have turned or moved a little."""
+MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD = 0.8, 3.0
+"""Two passes of one day differ by about 0.2 mm. A change beyond both of these is growth."""
 SAME_PASS_LOG_ODDS = 4.0
 """The evidence per fruitlet that two passes need. On renders, other clusters stayed below 3."""
 REDETECTION_RATE = 0.75
@@ -229,6 +231,20 @@ class PassMatch:
     """Maps each matched landmark of the second pass to its landmark in the first."""
     is_same: bool
     """Whether they fit as two passes of one cluster on one day do."""
+
+    def measure_growth_mm(self) -> float | None:
+        """Return the largest change of a size if the passes are days apart, or else None."""
+        changes_mm = []
+        for first, second in ((a.sighting, b.sighting) for a, b in self.matches.items()):
+            if first.diameter_mm and second.diameter_mm:
+                sd_mm = math.hypot(first.sd_mm or 0, second.sd_mm or 0)
+                change_mm = abs(first.diameter_mm - second.diameter_mm)
+                is_growth = change_mm > max(MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD * sd_mm)
+                changes_mm.append(change_mm if is_growth else 0.0)
+        # One size may be wrong, but most fruitlets of a cluster may also have stopped growing.
+        if changes_mm and np.count_nonzero(changes_mm) >= min(2, len(changes_mm)):
+            return max(changes_mm)
+        return None
 
 
 def match_reconstructions(one: Reconstruction, other: Reconstruction) -> PassMatch:

@@ -97,6 +97,10 @@ class Crew:
             walk.harness.store.close()
             failures = [event for event in walk.events if isinstance(event, FAILURES)]
             assert all(failure.error is FULL_DISK for failure in failures), failures
+            doubts = [event for event in walk.events if isinstance(event, messages.GrowthFound)]
+            # The sizes also change if one of the loops shows another cluster.
+            may_differ = self.orchard.behaviors & {Behavior.MOVED_TAG, Behavior.WRONG_FIRST_VISIT}
+            assert may_differ or not doubts, "the right date was questioned"
             warnings = sum(isinstance(event, messages.ProviderFailed) for event in walk.events)
             assert warnings == min(walk.cpu_results, 1), "a fallback to the CPU needs one warning"
 
@@ -543,6 +547,8 @@ class WalkingCrew(Crew):
         """Work on some clusters. Those that stay to do may be scanned on the next day."""
         orchard = self.orchard
         self.mistake_clusters(tags)
+        if Behavior.RESTART in orchard.behaviors and self.day == orchard.visits[1]:
+            self._start_with_stopped_clock(tags[0])
         for tag_id in tags:
             if orchard.happens(Behavior.GLANCE, 0.4):
                 self._glance(orchard.rng.choice(list(orchard.clusters)))
@@ -560,6 +566,26 @@ class WalkingCrew(Crew):
                 self._use_calipers(tag_id)
             else:
                 self._measure(tag_id)
+
+    def _start_with_stopped_clock(self, tag_id: int) -> None:
+        """Photograph a grown cluster under the first visit's date, and answer that it is wrong."""
+        scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
+        season = self.load_season()
+        rows = season.load_list(tag_id, FIRST_DAY).fruitlets
+        seen = [identify_refs(self.orchard, season, tag_id, row.refs) for row in rows if row.refs]
+        if sum(fruit in seen and fruit.rate_mm_per_day > 0.5 for fruit in scene.fruit) < 3:
+            return
+        self.quit()
+        self.day = FIRST_DAY
+        with self.changing_nothing(tag_id, "the clock has stood still since then"):
+            self._come_back_and_shoot(scene)
+            asked = [event for event in self.walk.events if isinstance(event, messages.GrowthFound)]
+            assert asked, "2: a photo of another day joined the visit without a question"
+            self.walk.events.remove(asked[0])
+            asked[0].discard()
+            self.walk.settle()
+        self.quit()
+        self.day = scene.day
 
     def repeat_other_crew(self, tag_id: int) -> None:
         """Scan a cluster that another crew has just measured, without knowing that."""

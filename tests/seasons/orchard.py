@@ -68,6 +68,7 @@ class Behavior(Enum):
     LEAF = auto()
     NEIGHBORS = auto()
     RESTART = auto()
+    """On the second visit, the computer may also start with the first one's date."""
     MOVED_TAG = auto()
     WRONG_FIRST_VISIT = auto()
     REPEATED_IMPORT = auto()

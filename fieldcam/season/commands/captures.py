@@ -1,5 +1,7 @@
 """Commands about a pass or a photo: discarding it, correcting its tag, and notes."""
 
+from collections.abc import Iterable
+
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.season.commands import CommandOutcome, check_tag_id
 from fieldcam.season.commands.errors import CommandRefusedError
@@ -51,6 +53,13 @@ def discard_foreign_photo(visit: OpenVisit, key: EntryId) -> None:
     visit.store.append(*exclude_passes(visit, [photo]), why="it shows another block's tag")
     if photo.taken.tag_expected is None and visit.now.tag_id == photo.tag_id:
         visit.store.append(events.Moved(visit.id, None, photo.taken.tree))
+
+
+def discard_misdated_photos(visit: OpenVisit, keys: Iterable[EntryId]) -> None:
+    """Discard photos that were taken on another day than the clock said."""
+    photos = [visit.now.season.captures[key] for key in keys]
+    if exclusions := exclude_passes(visit, photos):
+        visit.store.append(*exclusions, why="the date was wrong")
 
 
 def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:

@@ -281,6 +281,8 @@ class SeasonApp(WalkApp):
     def _handle_walk_message(self, event: messages.Message) -> None:
         if isinstance(event, messages.DateApprovalRequested):
             self._ask_about_new_day()
+        elif isinstance(event, messages.GrowthFound) and self._date_prompts is not None:
+            self._date_prompts.ask_about_growth(event)
         else:
             super()._handle_walk_message(event)
 

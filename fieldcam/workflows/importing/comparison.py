@@ -1,6 +1,5 @@
 """Detection of duplicate and of contradictory passes of one tag."""
 
-import math
 from dataclasses import dataclass
 from itertools import pairwise
 from operator import attrgetter
@@ -13,8 +12,6 @@ from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS
 from fieldcam.types.videos import PREVIEWS_PER_S
 from fieldcam.workflows.importing.candidates import NewPass, StoredPass
 
-MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD = 0.8, 3.0
-"""Two passes of one day differ by about 0.2 mm. A change beyond both of these is growth."""
 SHIFTS_PER_S = 120
 ERROR_PER_VIEW, MAX_ERROR = 0.015, 0.09
 """The limit on a copy's trajectory error, in tag side lengths. It is tighter with fewer views.
@@ -42,16 +39,8 @@ def find_contradiction(
     match = match_reconstructions(
         *(fuse_views(list(compared_pass.load_views())) for compared_pass in ordered)
     )
-    changes_mm = []
-    for first, second in ((a.sighting, b.sighting) for a, b in match.matches.items()):
-        if first.diameter_mm and second.diameter_mm:
-            sd_mm = math.hypot(first.sd_mm or 0, second.sd_mm or 0)
-            change_mm = abs(first.diameter_mm - second.diameter_mm)
-            is_growth = change_mm > max(MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD * sd_mm)
-            changes_mm.append(change_mm if is_growth else 0.0)
-    # One size may be wrong, but most fruitlets of a cluster may also have stopped growing.
-    if changes_mm and np.count_nonzero(changes_mm) >= min(2, len(changes_mm)):
-        return Contradiction(max(changes_mm))
+    if (growth_mm := match.measure_growth_mm()) is not None:
+        return Contradiction(growth_mm)
     # A pass of one or two views often fits its own cluster badly, so it proves nothing.
     has_few_views = any(
         len(compared_pass.strip.listed.used) < FIRST_VISIT_VIEWS for compared_pass in ordered

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import date
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import FieldcamError
@@ -124,6 +125,17 @@ class DateApprovalRequested:
     day: DateChange
 
 
+@dataclass(frozen=True, slots=True)
+class GrowthFound:
+    """A cluster has grown since an earlier walk of the same visit, so the date may be wrong."""
+
+    tag_id: int
+    day: date
+    growth_mm: float
+    discard: Callable[[], None]
+    """Queues the discarding of all photos that this walk has taken."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Previewed:
     """A preview frame taken while the operator aims."""
@@ -156,6 +168,7 @@ Message = (
     | Measured
     | ApprovalRequested
     | DateApprovalRequested
+    | GrowthFound
     | Previewed
     | Changed
 )

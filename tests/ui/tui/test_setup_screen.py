@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from datetime import date, timedelta
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from support.factories.states import AIM
@@ -24,7 +25,7 @@ from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.workflows.walk.messages import DateApprovalRequested
+from fieldcam.workflows.walk.messages import DateApprovalRequested, GrowthFound
 from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
@@ -518,6 +519,26 @@ def test_dead_clock_battery_is_caught_on_first_walk(
 
     drive(SMALL, script, setup=setup)
     assert list(store.choose_season("North").visits) == [date(2026, 5, 23)]
+
+
+@pytest.mark.parametrize("is_wrong", [False, True])
+def test_growth_within_a_visit_asks_once_for_the_date(
+    north: WalkSetup, store: Store, is_wrong: bool
+) -> None:
+    discard = Mock()
+    growth = GrowthFound(11, FIRST_DAY, 3.2, discard)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(growth, growth)
+        assert "3.2 mm" in driven.read(".box")
+        await driven.press("y" if is_wrong else "n")
+        if is_wrong:
+            await driven.type("2026-05-27")
+        assert isinstance(driven.app.screen, WalkScreen)
+
+    drive(SMALL, script, setup=north)
+    assert discard.call_count == is_wrong
+    assert (date(2026, 5, 27) in store.choose_season("North").visits) == is_wrong
 
 
 def test_walk_past_its_date_needs_confirmation(

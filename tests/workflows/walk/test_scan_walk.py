@@ -53,6 +53,7 @@ from fieldcam.workflows.walk.messages import (
     ApprovalRequested,
     Changed,
     Done,
+    GrowthFound,
     Previewed,
     Refused,
     Saved,
@@ -119,6 +120,27 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, True]
     assert list_actions(first.made.season) == [Action.ACCEPT] * 3
     assert first.shoot().tag_id == 12
+
+
+@pytest.mark.parametrize("has_grown", [False, True])
+def test_growth_within_a_visit_questions_its_date(tmp_path: Path, has_grown: bool) -> None:
+    """The computer was off for days, and its clock has stood still."""
+    with open_walk_harness(tmp_path) as walk:
+        walk.start()
+        for angle_deg in (0, 35, -35):
+            before = walk.shoot(view(ring(), angle_deg)).fruitlets
+        walk.live.close()
+        walk.start()
+        walk.after(do(go_to, TAG), Done)
+        walk.analysis.outcomes.append(view(later(ring()) if has_grown else ring(), 15))
+        question, _ = walk.after(SHOOT, ApprovalRequested)
+        walk.after(question.approve, VerdictReady)
+        found = [event for event in walk.listener.events if isinstance(event, GrowthFound)]
+        assert len(found) == has_grown
+        for growth in found:
+            growth.discard()
+            walk.live.close()
+            assert walk.now.load_list(TAG).used == before.used
 
 
 def test_late_retake_spares_the_next_photo(first: WalkHarness) -> None:

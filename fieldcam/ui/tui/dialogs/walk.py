@@ -22,7 +22,7 @@ from fieldcam.ui.views.band import Tune
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.walk_text import build_foreign_tag_band
 from fieldcam.workflows.walk.interface import Walk
-from fieldcam.workflows.walk.messages import ApprovalRequested
+from fieldcam.workflows.walk.messages import ApprovalRequested, GrowthFound
 from fieldcam.workflows.walk.setup import WalkSetup, format_day
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
@@ -178,6 +178,8 @@ class DatePrompts:
         self._open_visit = open_visit
         self._announce = announce
         self._asking = False
+        self._doubted_days: set[date] = set()
+        """The dates that the operator was asked about, because fruit had grown within a visit."""
 
     def ask_and_open_visit(self) -> None:
         """Open a visit after asking about an implausible season or date."""
@@ -211,6 +213,32 @@ class DatePrompts:
 
         self._asking = True
         self._app.push_screen(YesNoDialog(format_date_question(day)), answered)
+
+    def ask_about_growth(self, growth: GrowthFound) -> None:
+        """Ask once whether the date is wrong, and if so, go on with a visit of the right one."""
+
+        def answered(is_wrong: bool | None) -> None:
+            if is_wrong:
+                form = FormDialog("What is today's date?", [DATE_FIELD], answers.parse_day)
+                self._app.push_screen(form, given)
+
+        def given(day: date | None) -> None:
+            if day is None:
+                self._app.push_screen(YesNoDialog(question), answered)
+            elif day != growth.day:
+                growth.discard()
+                self._open_visit(day, Notice("Set the clock, and take today's photos again."))
+
+        if growth.day in self._doubted_days:
+            return
+        self._doubted_days.add(growth.day)
+        question = (
+            f"The sizes of tag {growth.tag_id} have changed by up to {growth.growth_mm:.1f} mm"
+            f" within the visit of {format_day(growth.day)}. Is that date wrong for today?"
+            " Yes discards the photos since this walk was opened."
+        )
+        self._announce(Notice(question, bad=True, tune=Tune.QUESTION, speech="check the date"))
+        self._app.push_screen(YesNoDialog(question), answered)
 
     def _ask_about_date(self) -> None:
         """Open today's visit, first asking for the right date if the clock is implausible.
