@@ -28,7 +28,7 @@ from fieldcam.camera.autocapture.machine import (
 from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.navigation import PhotoRequest
 from fieldcam.types import EntryId, Preview, WalkRoute
-from fieldcam.types.aiming import Guide, PreviewResult, RingSource
+from fieldcam.types.aiming import Cue, PreviewResult, RingSource
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.previews import PreviewFeed
@@ -85,8 +85,12 @@ class CaptureLoop:
         self._is_walk_behind = False
         """Whether the machine's copy of the walk's state is from before the last event."""
         self._pace = Pace.OFF
-        self._guide = Guide.NOTHING
+        self._cue = Cue(PreviewResult())
         """The one that was last shown."""
+        self._request_lock = threading.Lock()
+        """Held during an operator's request, and while the machine gets a preview."""
+        self._missed: deque[tuple[PreviewResult, float]] = deque()
+        """The previews that came during a request, with their times."""
         self._view_times_s: dict[EntryId, float] = {}
         """The time of each exposure since the latest pass began, on the clock of the previews."""
 
@@ -106,6 +110,12 @@ class CaptureLoop:
             finally:
                 self._execute_orders()
                 self._lock.notify_all()
+
+    @contextmanager
+    def lock_for_request(self) -> Iterator[CaptureMachine]:
+        """Yield the machine for a long task, during which previews are shown but not acted on."""
+        with self._request_lock, self.lock_machine() as machine:
+            yield machine
 
     def pop_events(self) -> Iterator[CaptureEvent]:
         """Yield and remove the events that the walk has not handled. Only its thread may do so."""
@@ -178,13 +188,26 @@ class CaptureLoop:
         self._post(ordered)
 
     def _on_preview(self, preview: Preview | None, seen: PreviewResult | None) -> None:
+        """Act on an analyzed preview, or only show it while a request has the machine."""
+        if self._request_lock.acquire(blocking=self._feed.is_recording):
+            try:
+                self._act_on_preview(preview, seen)
+            finally:
+                self._request_lock.release()
+        elif preview is not None and seen is not None:
+            self._missed.append((seen, preview.time_s))
+            self._feed.show(messages.Previewed(preview.left, replace(self._cue, seen=seen)))
+
+    def _act_on_preview(self, preview: Preview | None, seen: PreviewResult | None) -> None:
         """Pass an analyzed preview to the machine, and show it with the machine's guidance."""
         with self.lock_machine() as machine:
+            was_at_cluster = machine.is_at_cluster
+            was_busy = machine.is_busy
+            while self._missed:  # Their motion still counts, but they are too old for a photo.
+                machine.on_preview(*self._missed.popleft(), flash_ready=False)
             if preview is None:
                 machine.on_preview(None)
                 return
-            was_at_cluster = machine.is_at_cluster
-            was_busy = machine.is_busy
             cue = machine.on_preview(seen, preview.time_s, preview.flash_ready)
             if was_busy and not machine.is_busy:
                 self._post(
@@ -195,9 +218,10 @@ class CaptureLoop:
         if cue is None:
             return
         # Until the end of a pass is stored, the screen would call that pass interrupted.
-        if self._is_walk_behind and self._guide.is_during_pass and not cue.guide.is_during_pass:
-            cue = replace(cue, guide=self._guide)
-        self._guide = cue.guide
+        shown = self._cue.guide
+        if self._is_walk_behind and shown.is_during_pass and not cue.guide.is_during_pass:
+            cue = replace(cue, guide=shown)
+        self._cue = cue
         self._feed.show(messages.Previewed(preview.left, cue))
 
     def _on_outcome(self, outcome: PhotoOutcome) -> None:

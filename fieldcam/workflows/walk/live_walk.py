@@ -231,7 +231,7 @@ class LiveWalk:
         visit = self._visit
         try:
             # The camera must not move the walk or order a photo in the middle of a request.
-            with self._capture.lock_machine() as machine:
+            with self._capture.lock_for_request() as machine:
                 self._handle_capture_events()
                 # Commands read these conditions. A photo of another cluster blocks none.
                 photo = machine.in_flight

@@ -86,6 +86,11 @@ class PreviewFeed:
         """Whether the preview thread is running."""
         return self._thread.is_alive()
 
+    @property
+    def is_recording(self) -> bool:
+        """Whether the frames are a recording's, which waits for the walk."""
+        return self._frame_s is None
+
     def choose_interval_s(self, pace: Pace, is_settled: bool = True) -> float | None:
         """Return the time between frames, or None if no frame is wanted now.
 

@@ -195,7 +195,9 @@ def test_unplugging_keeps_the_photo_that_is_being_saved_in_its_pass(walk: Steppe
     assert list_ends(walk)[1:] == [PassEnded(TAG, ARC_VIEWS, True)]
 
 
-@pytest.mark.parametrize(("owner", "method"), [(Store, "save"), (OpenVisit, "build_state")])
+@pytest.mark.parametrize(
+    ("owner", "method"), [(Store, "save"), (OpenVisit, "build_state"), (Store, "transact")]
+)
 def test_frames_keep_coming_while_the_disk_or_the_tracker_is_busy(
     harness: WalkHarness, owner: type, method: str
 ) -> None:
