@@ -35,6 +35,7 @@ from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ScanOutcome
 from fieldcam.ui.views.check.view import Control
+from fieldcam.ui.views.walk import WalkView
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import
 from fieldcam.workflows.walk import messages
@@ -674,6 +675,8 @@ class WalkingCrew(Crew):
             (name,) = orchard.rng.choices(list(gestures), (10, 1, 1))
             self.tell(scene.tag_id, f"draws {name}")
             self._aim(scene)
+            if self._is_check_shown(scene.tag_id):
+                self._give_at(scene.tag_id, captures.retake)
             walk.play(walk.hand.hold(1.25))
             if Behavior.LAG in orchard.behaviors:
                 self._disturb_pass(scene.tag_id)
@@ -681,6 +684,14 @@ class WalkingCrew(Crew):
             walk.saving_s = 0.0
             walk.play(walk.hand.stay())
         self._wait()
+
+    def _is_check_shown(self, tag_id: int) -> bool:
+        """Return whether the aim at a cluster that is due leaves its check on the screen."""
+        walk = self.walk
+        if walk.state.tag_id != tag_id or not walk.state.scan_state.is_due:
+            return False
+        frame = next(e for e in reversed(walk.events) if isinstance(e, messages.Previewed))
+        return walk.state.fruitlets.needs_check and WalkView(walk.state, frame).is_check_due
 
     def _disturb_pass(self, tag_id: int) -> None:
         """Cause one of the faults that a pass must survive."""

@@ -689,7 +689,10 @@ class CaptureMachine:
 
     def _arrive(self, tag_id: int) -> None:
         """Forget the earlier attempts at a cluster that the camera comes to, if it is still due."""
-        self._stay.has_tried = False
+        listed = self.advice.apply(self._stay.listed)
+        is_check_shown = listed.needs_check and not listed.next_step.is_move
+        if not is_check_shown:  # Another pass would take the check off the screen.
+            self._stay.has_tried = False
         self._special.asked = None
         self.is_at_cluster = True
         if self._walk.route.get_state(tag_id).is_due:

@@ -421,6 +421,20 @@ def test_scan_that_was_finished_by_key_gets_no_look_until_that_is_undone(
     assert len(operator.photos) == ARC_VIEWS + 1
 
 
+def test_aiming_at_the_tag_again_leaves_a_list_that_needs_a_check(operator: Operator) -> None:
+    operator.scan()
+    operator.lists[TAG] = FruitletList(
+        (), NextStep.CONFIRM, 0, ("view",), outcome=ScanOutcome.UNKNOWN
+    )
+    operator.set_state(TAG, ScanState.TODO)
+    assert operator.lists[TAG].needs_check
+    operator.hand.is_tag_readable = False
+    operator.play(operator.hand.walk_to(FOREIGN))
+    operator.hand.is_tag_readable = True
+    assert operator.play(operator.hand.walk_to(TAG), operator.hand.hold(2)) is Guide.NOTHING
+    assert len(operator.photos) == ARC_VIEWS
+
+
 def test_unusable_pass_is_repeated_only_once(operator: Operator) -> None:
     for direction in (1, -1, 1, -1):
         operator.scan(80 * direction)
