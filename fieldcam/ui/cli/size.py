@@ -15,6 +15,7 @@ from fieldcam._util.command_line import (
     Count,
     Json,
     PositiveCount,
+    PositiveNumber,
     Switch,
     make_exclusive,
     parse_with,
@@ -33,6 +34,7 @@ from fieldcam.types import (
     StereoPair,
     TagPose,
 )
+from fieldcam.types.images import MIN_PX_PER_MM
 from fieldcam.ui.cli.common import load_verified_models, open_raft, open_segmenter, resolve_tag_size
 from fieldcam.ui.cli.console import emit, emit_either, emit_json, narrate
 from fieldcam.ui.cli.options import (
@@ -49,6 +51,8 @@ if TYPE_CHECKING:
     from fieldcam.types import Calibration, ImageU8
     from fieldcam.vision.stereo import StereoMatcher
 
+MAX_FRUIT_MM = 35
+"""The detector misses fruit that looks wider."""
 PIXEL_DIGITS = 2
 """A hundredth of a pixel, which is finer than any measurement."""
 
@@ -232,16 +236,34 @@ def list_tags(
             emit(line)
 
 
-def segment(image: Path, /, *, as_json: Json = False, data: DataFolder = None) -> None:
+def segment(
+    image: Path,
+    /,
+    *,
+    px_per_mm: PositiveNumber | None = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
     """Segment the fruitlets in an image.
 
     Args:
         image: A PNG, JPEG, TIFF, PGM or PPM file.
+        px_per_mm: The image's scale at the fruit. The default is that of the paper's camera.
     """
     from fieldcam.storage.formats.images import read_image
+    from fieldcam.vision.backbone import USUAL_PX_PER_MM
 
+    scale = px_per_mm or USUAL_PX_PER_MM
+    if scale < MIN_PX_PER_MM:
+        raise InputError(
+            f"{scale:g} px/mm is too coarse.", f"Take a photo with at least {MIN_PX_PER_MM} px/mm."
+        )
     models = load_verified_models(data)
-    instances = open_segmenter(models).segment(read_image(image)).instances
+    instances = open_segmenter(models).segment(read_image(image), px_per_mm=scale).instances
+    narrate(
+        f"At {scale:g} px/mm, fruit of up to about {MAX_FRUIT_MM * scale:.0f} px is found."
+        " --px-per-mm sets another scale."
+    )
     narrate(models.notice)
     if as_json:
         emit_json({"instances": [_instance_to_dict(instance) for instance in instances]})

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 import pytest
 
-from fieldcam.storage.formats.images import read_image
+from fieldcam.storage.formats.images import read_image, write_png
 from fieldcam.ui.cli import main
 
 pytestmark = pytest.mark.usefixtures("no_user_folders")
@@ -48,6 +48,22 @@ def test_tags_are_detected_in_a_photograph(
         assert corners.shape == (4, 2)
         assert (corners > 0).all() and (corners < (width, height)).all()
         assert np.hypot(*(corners.mean(axis=0) - tag["center_px"])) < 2
+
+
+@pytest.mark.integration
+def test_large_fruit_is_segmented_at_its_scale(
+    capsys: pytest.CaptureFixture[str], real: Path, tmp_path: Path
+) -> None:
+    crop = read_image(real / "fruitlets" / "full000_tag159_a.png")[280:540, 640:900]
+    write_png(
+        path := tmp_path / "close.png", np.asarray(cv2.resize(crop, None, fx=6, fy=6), np.uint8)
+    )
+
+    def count_large(*options: str) -> int:
+        instances = document(capsys, "segment", path, *options)["instances"]
+        return sum(x1 - x0 > 150 for x0, _, x1, _ in (found["box_px"] for found in instances))
+
+    assert count_large("--px-per-mm", "24") >= 3 > count_large()
 
 
 @pytest.mark.integration
