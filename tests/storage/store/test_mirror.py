@@ -196,9 +196,9 @@ def test_two_data_folders_share_a_mirror(tmp_path: Path, address: str) -> None:
 def test_readers_keep_their_grants_when_a_column_is_added(walk: StoredWalk, address: str) -> None:
     run_mirror(walk, address)
     query(address, "CREATE ROLE reader; GRANT SELECT ON fruitlets TO reader")
-    query(address, "ALTER TABLE fruitlets DROP marks")
+    query(address, "ALTER TABLE fruitlets DROP sd_mm")
     run_mirror(walk, address)
-    assert query(address, "SELECT marks FROM fruitlets") == []
+    assert query(address, "SELECT sd_mm FROM fruitlets") == []
     assert query(address, "SELECT has_table_privilege('reader', 'fruitlets', 'SELECT')") == [
         (True,)
     ]

@@ -15,11 +15,12 @@ from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer, write_calibration, write_pairs
 from support.recordings import read_frames, read_video_info, write_video
-from support.requests import apply
+from support.requests import apply, do
 from support.requests import on as with_number
 from support.screens import LARGE, AppDriver, drive
 
 from fieldcam.errors import ExitCode
+from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.storage.journal import events
@@ -205,10 +206,10 @@ def test_later_caliper_sheet_keeps_its_fruitlets_after_a_replacement(
 ) -> None:
     command.run(days[0], "--block", "North")
     with open_store(command.data) as store:
-        visit = store.ensure_visit(command.load().block.id, SECOND)
+        visit = OpenVisit(store, store.ensure_visit(command.load().block.id, SECOND))
+        apply(visit, do(open_cluster, 17))
         for number in (1, 2, 3):
-            store.append(events.Calipered(visit, 17, number=number, diameter_mm=9.0 + number))
-        store.append(events.CalipersFinished(visit, 17))
+            apply(visit, do(enter_caliper, 9.0 + number, number), is_approved=True)
     command.run(days[0], "--block", "North", "--replace")
     rates = [each.rate_mm_per_day for each in command.load().load_list(17, SECOND).fruitlets]
     assert rates == pytest.approx([0.25, 0.5, 0.75])

@@ -30,8 +30,8 @@ def smallest_mm(capsys: Capture, field: Path) -> float:
     """Return the smallest first-day diameter in the forecast."""
     code, out, _ = run(capsys, "forecast", "--data", field, "--json")
     assert code == ExitCode.OK
-    sizes: list[float] = [f["sizes_mm"]["2026-05-21"] for f in json.loads(out)["fruitlets"]]
-    return min(sizes)
+    sizes_mm = (fruitlet["sizes_mm"].get("2026-05-21") for fruitlet in json.loads(out)["fruitlets"])
+    return float(min(filter(None, sizes_mm)))
 
 
 @pytest.mark.integration

@@ -9,14 +9,16 @@ import pytest
 from support.factories.clusters import later, ring
 from support.factories.results import made_fruitlet
 from support.factories.states import live_frame, with_step
+from support.requests import CONFIRM, apply, keep_hidden, on
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.season.commands.state import WalkState
+from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison, rank_view
 from fieldcam.season.queries.decoder import load_rectified_region
 from fieldcam.season.queries.strips import load_tiles
-from fieldcam.storage.journal.events import Calipered, CalipersFinished, Missing
+from fieldcam.storage.journal.events import Calipered, CalipersFinished
 from fieldcam.types import Answer, ImageU8, Region, SavedCapture
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import NextStep
@@ -97,7 +99,8 @@ def test_first_visit_has_nothing_to_compare_with(cluster: Revisited) -> None:
 def test_missing_fruitlet_is_shown_as_it_was(
     cluster: Revisited, asking: WalkState, answer: Answer, has_place: bool
 ) -> None:
-    cluster.made.store.append(Missing(cluster.visit, TAG, number=MISSING, answer=answer))
+    visit = OpenVisit(cluster.made.store, cluster.visit)
+    apply(visit, on(MISSING, keep_hidden) if answer is Answer.HIDDEN else CONFIRM)
     comparison = compare(cluster.state)
     assert list_notes(comparison, MISSING) == ["", str(answer)]
     assert (comparison.pairs[MISSING - 1].now.view is not None) is has_place

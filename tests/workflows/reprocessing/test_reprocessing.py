@@ -5,14 +5,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from support.requests import apply, do, on, one_more
+from support.requests import apply, do, on, on_list, one_more
 from support.walks.grown import DAYS, START
 from support.walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk, list_events, small_store
 
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.checks import remove, reopen
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
@@ -66,7 +66,8 @@ def test_new_results_are_stored_inactive(store: Store) -> None:
 def test_activated_results_apply_to_growth_and_screens(store: Store) -> None:
     reprocess_all(store)
     assert activate_results(store, list_all(store)).captures == 4
-    wanted = {tag_id: [mm - SMALLER_MM for mm in START[tag_id][:-1]] for tag_id in START}
+    # The new results lack the last fruitlet, which stays on its confirmed list without a size.
+    wanted = {tag_id: [*(mm - SMALLER_MM for mm in START[tag_id][:-1]), 0] for tag_id in START}
     assert sizes(store) == {tag_id: pytest.approx(wanted[tag_id]) for tag_id in START}
     assert activate_results(store, list_all(store)).captures == 0
 
@@ -82,7 +83,7 @@ def test_earlier_results_can_be_reactivated(store: Store) -> None:
 
 def test_fruitlet_annotations_carry_over(store: Store) -> None:
     visit = OpenVisit(store, StoredWalk(store).visit())
-    for request in (do(go_to, 11), on(2, remove), one_more()):
+    for request in (do(go_to, 11), on_list(reopen), on(2, remove), one_more()):
         apply(visit, request)
     reprocess_all(store)
     for config in (NEW, None, NEW):
