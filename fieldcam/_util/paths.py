@@ -63,6 +63,22 @@ def find_bundled_folder(name: str) -> Path:
     return package / name if (package / name).is_dir() else package.parent / name
 
 
+def find_existing_ancestor(path: Path) -> Path:
+    """Return a path if it exists, or else its nearest ancestor that does.
+
+    Raises:
+        OSError: If the path cannot be looked up, as with a loop of links or too long a name. From
+            Python 3.14 on, `Path.exists` hides those errors.
+    """
+    try:
+        path.stat()
+    except (FileNotFoundError, NotADirectoryError):
+        if (parent := path.absolute().parent) == path:  # A drive may be missing on Windows.
+            raise
+        return find_existing_ancestor(parent)
+    return path
+
+
 def expand_user(path: Path) -> Path:
     """Expand `~` and `~name`, raising InputError if the home directory is unknown."""
     try:

@@ -24,7 +24,7 @@ from fieldcam._util.atomic import (
     translate_disk_errors,
     write_durably,
 )
-from fieldcam._util.paths import UserFolder, expand_user, get_user_folder
+from fieldcam._util.paths import UserFolder, expand_user, find_existing_ancestor, get_user_folder
 from fieldcam.errors import InputError, StorageError, StorageFullError
 from fieldcam.storage.store.connection import make_version_error
 from fieldcam.types import DataKind
@@ -254,21 +254,21 @@ def read_data_kind(path: Path) -> DataKind | None:
 def _resolve_folder(named: Path) -> Path:
     """Return the absolute path of a data folder given as the folder or its database file."""
     try:
-        path = expand_user(named).resolve()
+        path = Path(os.path.realpath(expand_user(named)))  # `resolve` varies with the version.
         # A database path refers to its folder.
         if path.is_file() and (path.parent / MARKER_NAME).is_file():
             return path.parent if find_database(path.parent) == path else _require_folder(path)
         return _require_folder(path)
-    except RuntimeError as error:  # Python raises this for symlink loops.
-        raise InputError(f"{named} is a symbolic link loop.") from error
     except OSError as error:
+        if error.errno == errno.ELOOP:
+            raise InputError(f"{named} is a symbolic link loop.") from error
         raise InputError(f"Cannot use {named}: {error.strerror}.") from error
 
 
 def _require_folder(path: Path) -> Path:
     """Return the path, or raise StorageError if it or an ancestor is a file."""
     with suppress(PermissionError):  # Later reads and writes report this.
-        existing = next(ancestor for ancestor in (path, *path.parents) if ancestor.exists())
+        existing = find_existing_ancestor(path)
         if not existing.is_dir():
             raise StorageError(
                 f"{existing} is a file, not a folder.", "Specify a folder with --data."

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fieldcam._util.command_line import Json, PositiveCount
+from fieldcam._util.paths import find_existing_ancestor
 from fieldcam._util.text import format_table
 from fieldcam.errors import CameraUnpluggedError, DeviceError, InputError, StorageError
 from fieldcam.types import ReasonCode
@@ -77,7 +78,7 @@ def grab(
 def _check_folder(folder: Path) -> None:
     """Check that the folder can be written before the flash fires, without creating it."""
     try:
-        existing = next(path for path in (folder, *folder.absolute().parents) if path.exists())
+        existing = find_existing_ancestor(folder)
     except OSError as error:
         raise InputError(f"Cannot write to {folder}: {error.strerror}.") from error
     if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
