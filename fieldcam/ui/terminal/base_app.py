@@ -191,6 +191,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         """Create the app, with the colors and other switches that were last chosen."""
         if not os.environ.get("NO_COLOR"):
             os.environ.pop("NO_COLOR", None)  # Textual would honor even an empty value.
+        if os.environ.get("TERM") == "xterm" and "XTERM_VERSION" in os.environ:
+            os.environ.setdefault("COLORTERM", "truecolor")  # xterm has it, but announces 8 colors.
         # Without color, keep the terminal's own colors. Bold and reverse video still work.
         super().__init__(ansi_color=None if appearance.color else True)
         self.appearance = appearance

@@ -31,6 +31,7 @@ from fieldcam.ui.terminal.appearance import (
     load_switches,
     save_switches,
 )
+from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.capabilities import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to_ascii
 from fieldcam.ui.terminal.contrast import Readable, compute_contrast
 from fieldcam.ui.terminal.mosaic import HALF_BLOCK
@@ -294,3 +295,16 @@ def test_photo_behind_a_dialog_keeps_its_colors() -> None:
     cell = Segment(HALF_BLOCK, Style(color="#303030", bgcolor="#202020"))
     ((_, style, _),) = Readable("truecolor", True).apply([cell], Color(0, 0, 0))
     assert style and style.color and style.color.get_truecolor().hex == "#303030"
+
+
+@pytest.mark.parametrize(
+    ("variables", "color_system"),
+    [
+        ({"TERM": "xterm", "XTERM_VERSION": "XTerm(379)"}, "truecolor"),
+        ({"TERM": "screen", "XTERM_VERSION": "XTerm(379)"}, "standard"),
+        ({"TERM": "xterm"}, "standard"),
+    ],
+)
+def test_xterm_itself_gets_true_color(variables: dict[str, str], color_system: str) -> None:
+    with patch.dict("os.environ", variables, clear=True):
+        assert BaseApp[None]().console.color_system == color_system
