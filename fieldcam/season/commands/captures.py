@@ -42,6 +42,8 @@ def retake(visit: OpenVisit) -> CommandOutcome:
             view.id for view in discarded
         ):
             message += " Dropped its corrections, which Undo brings back."
+    if discarded and scan.is_calipered and not visit.now.load_list(tag_id).used:
+        message += " Until then, its caliper sheet counts."
     if is_single:
         return CommandOutcome(message, reopened=tag_id)
     return CommandOutcome(message, retaken=tag_id)

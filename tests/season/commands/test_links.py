@@ -14,9 +14,11 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
-from fieldcam.season.commands.checks import mark_same_cluster, match, reopen
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.checks import mark_other_cluster, mark_same_cluster, match, reopen
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.tracking.tracks import build_block_record
@@ -143,3 +145,13 @@ def test_sheet_that_did_not_know_the_photos_gives_only_the_rates_that_are_sure(
     if has_first_sheet:
         apply(imported_later, on(1, match, 1))
         assert [rate is not None for rate in list_rates(last)] == [True, *[False] * 5]
+
+
+def test_commands_that_leave_only_a_sheet_say_that_it_counts(made: StoredWalk) -> None:
+    first = scan(made, 0, ring())
+    measure_with_calipers(made, 0, ring())
+    apply(first, do(go_to, TAG_ID))
+    assert "caliper sheet counts" in apply(first, do(retake))
+    apply(first, do(undo_last))
+    second = scan(made, 4, OTHER)
+    assert "caliper sheet of May 21" in apply(second, on_list(mark_other_cluster, first.now.day))
