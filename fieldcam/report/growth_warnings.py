@@ -72,8 +72,8 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Reopen that list if its fruit has dropped since. Leaving it out overstates the crop load.",
     ),
     Code.UNMATCHED_CALIPERS: (
-        "Tag {items} has caliper entries that are not tied to the fruit of its earlier photos.",
-        "Correct the earlier list, or enter them again beside its photo.",
+        "Caliper entries are not tied to the fruit of the earlier photos at tag {items}.",
+        "Correct the earlier list, or enter today's sheet again beside its photo.",
     ),
     Code.COUNTS_DIFFER: (
         "By the counts, the lists are off by about {fruitlets}.",

@@ -13,7 +13,7 @@ label, which a track gets on its first visit.
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from itertools import count
+from itertools import count, takewhile
 from typing import Self
 
 import numpy as np
@@ -254,6 +254,12 @@ class _ActiveTrack:
             if visit.refs:
                 confidence = min(confidence, visit.sighting.confidence)
         return 1.0 if self.position is None else GUESS_CONFIDENCE
+
+    def estimate_sheet_confidence(self) -> float:
+        """Return the probability that the caliper entries since its last photo are of this fruit."""
+        since = takewhile(lambda visit: not visit.refs, reversed(self.visits.values()))
+        entries = (visit for visit in since if visit.entry_number is not None)
+        return min((entry.sighting.confidence for entry in entries), default=1.0)
 
     def find_last_size(self, today: date) -> tuple[date, Sighting]:
         """Return the day and the sighting of the fruitlet's latest size.
@@ -589,7 +595,7 @@ class _Tracker:
             landmark = landmarks[matches[row]]
             track.membership = max(track.membership, membership[landmark])
             confidence = same_cluster * min(float(probabilities[matches[row]]), 1.0)
-            confidence *= track.membership
+            confidence *= track.membership * track.estimate_sheet_confidence()
             self._record_landmark(track, landmark, confidence, landmark in statements.matched)
         return {landmarks[column]: tracks[row] for row, column in matches.items()}, fits
 

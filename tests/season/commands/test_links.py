@@ -155,3 +155,10 @@ def test_commands_that_leave_only_a_sheet_say_that_it_counts(made: StoredWalk) -
     apply(first, do(undo_last))
     second = scan(made, 4, OTHER)
     assert "caliper sheet of May 21" in apply(second, on_list(mark_other_cluster, first.now.day))
+
+
+def test_photos_on_both_sides_of_an_untied_sheet_give_no_rate_from_it(made: StoredWalk) -> None:
+    measure_with_calipers(made, 4, later(ring()))
+    last = scan(made, 8, later(later(ring())))
+    scan(made, 0, ring())  # Its video is imported last.
+    assert list_rates(OpenVisit(made.store, last.id)) == [None] * 6
