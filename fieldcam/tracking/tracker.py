@@ -256,7 +256,7 @@ class _ActiveTrack:
         return 1.0 if self.position is None else GUESS_CONFIDENCE
 
     def estimate_sheet_confidence(self) -> float:
-        """Return the probability that the caliper entries since its last photo are of this fruit."""
+        """Return the probability that the caliper entries since its last photo are its own."""
         since = takewhile(lambda visit: not visit.refs, reversed(self.visits.values()))
         entries = (visit for visit in since if visit.entry_number is not None)
         return min((entry.sighting.confidence for entry in entries), default=1.0)

@@ -220,6 +220,10 @@ def _announce_done(state: WalkState) -> Band:
     if is_open and result is not None and result.verdict.status is Status.CONFIRM:
         tone = Tone.ASK
         instruction = " ".join(reason.text for reason in result.verdict.reasons[:1])
+    elif is_open and any(row.is_uncertain and not row.earlier_refs for row in listed.fruitlets):
+        tone = Tone.ASK  # Without an earlier photo, no other view could settle these.
+        instruction = "Select and match each one that has a question mark."
+        speech += ", match them"
     elif is_open and (is_count_due(state) or _is_walk_over(state)):
         instruction = "Confirm the list."
         speech += ", confirm it"

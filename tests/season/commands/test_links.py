@@ -15,7 +15,12 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import mark_other_cluster, mark_same_cluster, match, reopen
+from fieldcam.season.commands.checks import (
+    mark_other_cluster,
+    mark_same_cluster,
+    match,
+    reopen,
+)
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_last
@@ -23,6 +28,8 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
+from fieldcam.ui.views.band import Tone
+from fieldcam.ui.views.walk_text import build_band
 
 pytestmark = pytest.mark.integration
 
@@ -151,7 +158,8 @@ def test_commands_that_leave_only_a_sheet_say_that_it_counts(made: StoredWalk) -
     first = scan(made, 0, ring())
     measure_with_calipers(made, 0, ring())
     apply(first, do(go_to, TAG_ID))
-    assert "caliper sheet counts" in apply(first, do(retake))
+    apply(first, do(retake))
+    assert "caliper sheet counts" in apply(first, do(retake), is_approved=True)
     apply(first, do(undo_last))
     second = scan(made, 4, OTHER)
     assert "caliper sheet of May 21" in apply(second, on_list(mark_other_cluster, first.now.day))
@@ -162,3 +170,13 @@ def test_photos_on_both_sides_of_an_untied_sheet_give_no_rate_from_it(made: Stor
     last = scan(made, 8, later(later(ring())))
     scan(made, 0, ring())  # Its video is imported last.
     assert list_rates(OpenVisit(made.store, last.id)) == [None] * 6
+
+
+def test_band_asks_for_the_matches_after_a_visit_with_calipers(made: StoredWalk) -> None:
+    measure_with_calipers(made, 0, ring())
+    second = scan(made, 4, later(ring()))
+    for number in range(1, 7):
+        state = second.build_state()
+        band = build_band(replace(state, fruitlets=state.fruitlets.conclude()), None)
+        assert band.tone is Tone.ASK
+        apply(second, on(number, match, number))
