@@ -239,8 +239,12 @@ class EditableList:
     ) -> CheckedList:
         """Return a list with one more row. Rows that are of another cluster make way for it."""
         rows = () if checked.is_other_cluster else checked.rows
-        added = CheckedRow(pixels=pixels, outline=outline, is_added=True)
         removed = tuple(row for row in checked.removed if set(row.pixels).isdisjoint(pixels))
+        # A fruit that comes back keeps its number, which may be written on it.
+        taken = {row.number for row in rows}
+        returned = (row for row in checked.removed if row not in removed)
+        number = next((row.number for row in returned if row.number not in taken), None)
+        added = CheckedRow(number, pixels, outline=outline, is_added=True)
         return replace(checked, rows=(*rows, added), removed=removed, is_other_cluster=False)
 
     def _store_addition(self, checked: CheckedList, ref: DetectionRef) -> Self:

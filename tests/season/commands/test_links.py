@@ -16,9 +16,11 @@ from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import (
+    include,
     mark_other_cluster,
     mark_same_cluster,
     match,
+    remove,
     reopen,
 )
 from fieldcam.season.commands.errors import CommandRefusedError
@@ -180,3 +182,11 @@ def test_band_asks_for_the_matches_after_a_visit_with_calipers(made: StoredWalk)
         band = build_band(replace(state, fruitlets=state.fruitlets.conclude()), None)
         assert band.tone is Tone.ASK
         apply(second, on(number, match, number))
+
+
+def test_fruit_that_is_removed_and_added_again_keeps_its_number(made: StoredWalk) -> None:
+    first = scan(made, 0, ring())
+    before = first.now.load_list(TAG_ID)
+    apply(first, on(2, remove))
+    apply(first, on_list(include, before.fruitlets[1].refs[0]))
+    assert first.now.load_list(TAG_ID).numbers == before.numbers
