@@ -49,7 +49,11 @@ def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     if not steps:
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has no change to undo.")
     is_about_photos = bool(filter_undoable(steps[-1:], [UndoScope.WALK]))
-    message = f"Undone: {_undo_step(visit, steps[-1])} on {cluster_name(tag_id)}."
+    about = visit.now.season.locate(Statement(steps[-1].events[0], steps[-1]))
+    assert about is not None  # It has a tag.
+    label = _undo_step(visit, steps[-1])
+    # The check may show another of the cluster's visits.
+    message = f"Undone: {label} on {cluster_name(tag_id)}, {about.day:%b} {about.day.day}."
     return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
 
 

@@ -25,7 +25,7 @@ from fieldcam.season.commands.checks import (
 )
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block, load_clusters
 from fieldcam.tracking.tracks import build_block_record
@@ -190,3 +190,10 @@ def test_fruit_that_is_removed_and_added_again_keeps_its_number(made: StoredWalk
     apply(first, on(2, remove))
     apply(first, on_list(include, before.fruitlets[1].refs[0]))
     assert first.now.load_list(TAG_ID).numbers == before.numbers
+
+
+def test_undo_in_a_check_names_the_visit(made: StoredWalk) -> None:
+    first = scan(made, 0, ring())
+    second = scan(made, 4, later(ring()))
+    apply(second, on(2, remove, day=first.now.day))
+    assert apply(second, do(undo_in_cluster, TAG_ID)).endswith("May 21.")

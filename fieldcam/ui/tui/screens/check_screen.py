@@ -269,7 +269,7 @@ class CheckScreen(CheckingPage):
         Binding("right_square_bracket", "visit(1)", "Later visit", show=False),
         Binding("t", "history", "Details", show=False, tooltip="Details: the cluster's history"),
         Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
-        Binding("u", "undo", "Undo", show=False, tooltip="Undo the last change here"),
+        Binding("u", "undo", "Undo", show=False, tooltip="Undo this cluster's last change"),
         *CHECK_BINDINGS,
         MENU_BINDING,
     ]
