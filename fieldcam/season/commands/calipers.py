@@ -124,7 +124,7 @@ def _plan_entry(
     if isinstance(value, Answer):
         if not row.is_known:
             raise CommandRefusedError(f"Fruitlet {row.number} is new, so it cannot be missing.")
-        reason = "dropped" if value is Answer.FALLEN else "not found"
+        reason = "fallen" if value is Answer.FALLEN else "not found"
         missing = events.Missing(*scan, number=number, earlier=earlier, answer=value)
         return missing, f"Fruitlet {row.number}: {reason}."
     check_diameter(value)

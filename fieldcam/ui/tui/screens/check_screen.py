@@ -258,7 +258,7 @@ class CheckScreen(CheckingPage):
     DATA_ACTIONS = frozenset({"confirm", "control", "undo", "redo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
-        Binding("tab", "next_list", "Next list", priority=True, tooltip="Next list to check"),
+        Binding("tab", "next_list", "Next", priority=True, tooltip="Next list to check"),
         Binding(
             "left_square_bracket",
             "visit(-1)",

@@ -107,7 +107,7 @@ class RouteScreen(Page):
         Binding("escape", "app.leave_page", "Back", tooltip="Back to the walk"),
         Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
         Binding("c", "check", "Check", tooltip="Check the cluster's list"),
-        Binding("tab", "next_list", "Next list", show=False, tooltip="Next list to check"),
+        Binding("tab", "next_list", "Next", show=False, tooltip="Next list to check"),
         Binding("u", "undo", "Undo", tooltip="Undo the last step"),
         Binding("e", "app.set_up", "Setup", tooltip="Setup: block, route, sprays"),
         MENU_BINDING,
