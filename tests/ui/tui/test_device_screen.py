@@ -6,13 +6,14 @@ from datetime import datetime
 from pathlib import Path
 
 import pytest
-from support.factories.states import in_folder
+from support.factories.states import in_folder, live_frame
 from support.requests import RESTART
 from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.types.aiming import Guide
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.ui.tui.text.device import (
     describe_battery,
@@ -107,6 +108,7 @@ def test_items_that_need_attention_are_marked() -> None:
 def test_low_battery_is_announced_once(state: WalkState, monkeypatch: pytest.MonkeyPatch) -> None:
     batteries = [Battery(3, "discharging"), Battery(80, "not charging")]
     monkeypatch.setattr(basic, "read_machine_status", lambda: (datetime.now(), tuple(batteries)))
+    monkeypatch.setattr("fieldcam.ui.tui.screens.walk_screen.PROBLEM_S", 0)
 
     async def read_again(driven: AppDriver) -> int:
         driven.app.screen.query_one(basic.TopBar).on_mount()
@@ -118,6 +120,7 @@ def test_low_battery_is_announced_once(state: WalkState, monkeypatch: pytest.Mon
         assert await read_again(driven) == 0
         batteries[1] = Battery(5, "not charging")
         assert [await read_again(driven), await read_again(driven)] == [1, 1]
+        await driven.send(live_frame(Guide.HOLD))
         assert "battery is low" in driven.text
 
     drive(SMALL, script)

@@ -27,7 +27,7 @@ from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.scan import NO_FRAME, ScanPanel
 from fieldcam.ui.views.band import Band, Tone, Tune
-from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.notices import LOW_BATTERY, Notice
 from fieldcam.ui.views.presets import NOTES
 from fieldcam.ui.views.walk import WalkView
 from fieldcam.workflows.walk.interface import Walk
@@ -211,7 +211,8 @@ class WalkScreen(RoutePage, CheckingPage):
             self._unsaved = notice.text if notice.unsaved else ""
         if not (notice.unsaved or notice.is_routine):
             super().show_notice(notice)
-            self._expiry_s = monotonic() + PROBLEM_S if notice.bad else math.inf
+            expires = notice.bad and notice is not LOW_BATTERY
+            self._expiry_s = monotonic() + PROBLEM_S if expires else math.inf
         if self._unsaved != unsaved:
             self.redraw()
         else:
