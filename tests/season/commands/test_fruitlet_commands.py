@@ -110,7 +110,7 @@ def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
         apply(second, request)
     undone = [apply(second, do(undo_in_cluster, TAG_ID)) for _ in range(4)]
     labels = "the correction", "the correction", "the caliper size", "the correction"
-    assert undone == [f"Undone: {label} on tag 11." for label in labels]
+    assert undone == [f"Undone: {label} on tag 11, May 25." for label in labels]
     with pytest.raises(CommandRefusedError, match="no change to undo"):
         apply(second, do(undo_in_cluster, TAG_ID))
     assert second.now.load_list(TAG_ID) == before
