@@ -400,10 +400,11 @@ class Crew:
         known = set(self.load_season().load_lists(tag_id).by_day)
         check.press(Control.EARLIER)
         lists = self.load_season().load_lists(tag_id)
-        if self.load_season().get_scan(tag_id, day).is_calipered:
+        if self.load_season().get_scan(tag_id, day).has_own_sheet:
             assert not lists.by_day[day].used, "2: a finished sheet must replace an unknown scan"
             return
-        assert lists.all_by_day[day].needs_check, "2: the earlier list stands"
+        denied = lists.all_by_day[day]
+        assert denied.needs_check or denied.is_interrupted, "2: the earlier list stands"
         assert known - lists.by_day.keys() == {day}, (
             f"7: one answer dropped other visits of {tag_id}"
         )

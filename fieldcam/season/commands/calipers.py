@@ -59,7 +59,7 @@ def enter_caliper(
     if is_from_inches and not isinstance(value, Answer):
         message += " The calipers are set to inches."
     if [other for other in sheet.rows if other.is_open] == [row]:
-        return f"{message} {_finish(visit, sheet.tag_id, [entry])}"
+        return f"{message} {_finish(visit, sheet, [entry])}"
     visit.store.append(entry)
     if now.season.get_scan(sheet.tag_id, now.day).is_skipped:
         return f"{message} {NOT_YET}"
@@ -72,7 +72,7 @@ def finish_calipers(visit: OpenVisit) -> str:
     is_empty = len(sheet.rows) == 1  # The last row is always a blank one for a new fruitlet.
     if sheet.next_row.is_open or is_empty:
         raise CommandRefusedError(f"Fruitlet {sheet.next_row.number} has no size yet.")
-    return _finish(visit, sheet.tag_id, ())
+    return _finish(visit, sheet, ())
 
 
 def open_cluster(visit: OpenVisit, tag_id: int) -> str:
@@ -152,14 +152,15 @@ def _question_size(row: CaliperRow, diameter_mm: float, day: date) -> str:
     return f"{warning} Keep it?" if warning else ""
 
 
-def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
+def _finish(visit: OpenVisit, sheet: CaliperSheet, last: Sequence[events.Event]) -> str:
     """Finish a cluster's caliper sheet, move to the next cluster and return a status message.
 
     `last` holds the events of the caliper entry that completed the sheet, if one did. They are
     stored together with the finish, so that one undo reverts both.
     """
+    tag_id = sheet.tag_id
     tree = visit.now.location.tree
-    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id))
+    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id, sheet.is_beside_photos))
     route = visit.now.route
     following = route.next_tag(tag_id)
     if following is None:
@@ -167,8 +168,7 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     # The tree stays current, so that a new tag that is entered next belongs to it.
     visit.store.append(events.Moved(visit.id, following, tree if following is None else None))
     message = f"{cluster_name(tag_id).capitalize()} is done."
-    only_checks_camera = bool(visit.now.load_list(tag_id).used)
-    return f"{message} {ONLY_A_CHECK}" if only_checks_camera else message
+    return f"{message} {ONLY_A_CHECK}" if sheet.is_beside_photos else message
 
 
 def _find_next_unchecked(route: WalkRoute, tag_id: int) -> int | None:

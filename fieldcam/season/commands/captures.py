@@ -42,7 +42,7 @@ def retake(visit: OpenVisit) -> CommandOutcome:
             view.id for view in discarded
         ):
             message += " Dropped its corrections, which Undo brings back."
-    if discarded and scan.is_calipered and not visit.now.load_list(tag_id).used:
+    if discarded and scan.has_own_sheet and not visit.now.load_list(tag_id).used:
         message += " Until then, its caliper sheet counts."
     if is_single:
         return CommandOutcome(message, reopened=tag_id)

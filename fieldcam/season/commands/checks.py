@@ -279,7 +279,7 @@ def mark_other_cluster(visit: OpenVisit, shown: ShownList, day: date) -> Command
     edited = open_list(visit, shown.tag_id, day).mark_other_cluster()
     effects = store_list(visit, shown.tag_id, edited, "marked as another cluster")
     message = f"The list of {day:%b} {day.day} is left out until it is corrected.{effects}"
-    if visit.now.season.get_scan(shown.tag_id, day).is_calipered:
+    if visit.now.season.get_scan(shown.tag_id, day).has_own_sheet:
         message = (
             f"The caliper sheet of {day:%b} {day.day} now counts, and not its photos.{effects}"
         )

@@ -29,7 +29,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     if (tag_id, day) == (visit.now.tag_id, visit.now.day):
         visit.check_not_exposing()
     listed = season.load_list(tag_id, day)
-    if scan.is_calipered and not listed.used:
+    if scan.has_own_sheet and not listed.used:
         raise CommandRefusedError(f"{name} was measured with calipers, so it needs no count.")
     if scan.is_skipped:
         raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")

@@ -537,6 +537,8 @@ class CalipersFinished(ScanEvent, frozen=True):
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
+    is_check: bool = False
+    """Whether it was filled in beside measured photos. It then never takes their place."""
 
     def describe(self) -> str:
         return "measured with calipers"

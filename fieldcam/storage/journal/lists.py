@@ -110,8 +110,8 @@ def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanIn
     """Return the tracker's input for each of `select_scans`, with only its current attempt.
 
     A scan's input has either views or caliper entries. It has the entries if there is no view, or
-    if the sheet is finished and the views neither measure the cluster nor were called bare. The
-    arguments are as for `compute_lists`.
+    if the sheet is finished and the views neither measure the cluster nor were called bare. A
+    sheet that only checks the camera is left out. The arguments are as for `compute_lists`.
     """
     inputs: list[ScanInput] = []
 
@@ -123,7 +123,7 @@ def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanIn
 
     for scan in select_scans(cluster):
         attempt = choose_attempt(scan, views, is_measured)
-        is_replaced = scan.is_calipered and not (attempt.checked.is_bare or is_measured(attempt))
+        is_replaced = scan.has_own_sheet and not (attempt.checked.is_bare or is_measured(attempt))
         if is_replaced or not scan.views:
             inputs.append(_build_sheet(scan, cluster, views, inputs))
         else:
@@ -188,7 +188,8 @@ def _build_sheet(
 ) -> ScanInput:
     """Return the tracker's input for a scan's caliper sheet."""
     entries = []
-    for line in scan.entries.values():
+    is_check = scan.is_calipered and not scan.has_own_sheet
+    for line in () if is_check else scan.entries.values():
         earlier = _follow_pixels(line.earlier, cluster, views, earlier_scans)
         if isinstance(line, events.Calipered):
             entries.append(SheetEntry(line.number, earlier, diameter_mm=line.diameter_mm))
@@ -198,7 +199,7 @@ def _build_sheet(
         scan.day,
         views=(),
         entries=tuple(entries),
-        is_sheet=scan.is_calipered,
+        is_sheet=scan.has_own_sheet,
         is_called_bare=scan.called_bare is not None,
         has_counted_fruit=bool(scan.count),
     )

@@ -378,7 +378,7 @@ class Scan:
         """Whether it has a good photo or a person's whole account. Its outcome may be unknown."""
         has_photo = any(view.may_be_used for view in self.conclusive) and self.is_ready
         is_confirmed = self.checked.confirmation is not None  # Its pass may be interrupted.
-        return has_photo or is_confirmed or self.is_calipered or self.called_bare is not None
+        return has_photo or is_confirmed or self.has_own_sheet or self.called_bare is not None
 
     @cached_property
     def is_skipped(self) -> bool:
@@ -387,7 +387,7 @@ class Scan:
         A photo counts as good until its result arrives.
         """
         has_photo = any(view.may_be_used or view.is_pending for view in self.conclusive)
-        if has_photo or self.is_calipered or self.called_bare is not None:
+        if has_photo or self.has_own_sheet or self.called_bare is not None:
             return False
         return self.facts.last(events.Skipped) is not None
 
@@ -487,6 +487,12 @@ class Scan:
             if not was_skipped_since:
                 return True
         return False
+
+    @property
+    def has_own_sheet(self) -> bool:
+        """Whether its finished sheet is more than a check, and so counts unless its photos do."""
+        last = self.facts.last(events.CalipersFinished)
+        return self.is_calipered and last is not None and not last.is_check
 
     @property
     def caliper_sheet(self) -> dict[int, Sighting]:

@@ -94,12 +94,16 @@ def test_evaluation_reads_the_sheet_beside_photos(made: StoredWalk) -> None:
     assert errors_mm == pytest.approx([-0.1] * 6)
 
 
-def test_sheet_beside_photos_gives_no_rate_once_they_are_discarded(made: StoredWalk) -> None:
+def test_sheet_beside_discarded_photos_counts_only_if_it_is_finished_again(
+    made: StoredWalk,
+) -> None:
     scan(made, 0, ring())
     visit = circle(made, 4, later(ring()), 1)
     fill_sheet(visit, *[10.0] * 6)
     for request in do(go_to, TAG_ID), do(retake):
         apply(visit, request)
+    assert visit.now.route.get_state(TAG_ID).is_due and not read_counted(visit)
+    apply(visit, do(finish_calipers))
     assert list(read_counted(visit).values()) == [(SIZED, 10.0)] * 6
     assert list_rates(visit) == [None] * 6
 

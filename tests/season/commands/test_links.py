@@ -157,9 +157,8 @@ def test_sheet_that_did_not_know_the_photos_gives_only_the_rates_that_are_sure(
 
 
 def test_commands_that_leave_only_a_sheet_say_that_it_counts(made: StoredWalk) -> None:
-    first = scan(made, 0, ring())
     measure_with_calipers(made, 0, ring())
-    apply(first, do(go_to, TAG_ID))
+    first = scan(made, 0, ring())
     apply(first, do(retake))
     assert "caliper sheet counts" in apply(first, do(retake), is_approved=True)
     apply(first, do(undo_last))
