@@ -11,7 +11,7 @@ from typing import Self
 from fieldcam.errors import InputError
 from fieldcam.season.commands.blocks import is_out_of_season
 from fieldcam.storage.journal.season import Block, Season
-from fieldcam.storage.store.store import StoreReader
+from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import load_route
 
 
@@ -39,7 +39,7 @@ class OtherBlocks:
     """The tags of each block, with the most recently visited block first."""
 
     @classmethod
-    def load(cls, store: StoreReader, own: Block, day: date) -> Self:
+    def load(cls, store: Store, own: Block, day: date) -> Self:
         """Load the routes of the blocks that are in season on `day`, apart from `own`."""
         routes = {}
         for block in store.list_recent_blocks():

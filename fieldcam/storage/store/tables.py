@@ -13,7 +13,7 @@ from pathlib import Path
 import msgspec
 from sqlite_utils import Database
 
-from fieldcam.errors import CorruptResultError, FieldcamError
+from fieldcam.errors import CorruptResultError, FieldcamError, StorageError
 from fieldcam.storage.formats.output import round_optional
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Block, Capture, Visit
@@ -212,19 +212,28 @@ def update_tables(
             tried = stamp
 
 
-def load_route(store: StoreReader, block: Block) -> tuple[tuple[int, ...], tuple[date, ...]]:
+def load_route(store: Store, block: Block) -> tuple[tuple[int, ...], tuple[date, ...]]:
     """Return a block's tags and the days of its visits.
 
-    Folding a season takes half a second, so they are stored with the block's tables.
+    Folding a season takes half a second, so they are stored here and with the block's tables.
     """
+    current = _compute_stamp(store, block)
     sql = "SELECT value FROM progress WHERE name = ?"
     for row in store.journal.query(sql, _ROUTE_KEY.format(block.id)):
         with suppress(msgspec.DecodeError):  # Another program may have changed the row.
             stamp, tags, days = msgspec.json.decode(str(row["value"]), type=_StampedRoute)
-            if stamp == _compute_stamp(store, block):
+            if stamp == current:
                 return tags, days
     season = store.load_season(block.id)
+    with suppress(StorageError):  # On a full disk, the next call folds it again.
+        store.transact(_save_route, store, season, current)
     return season.route, tuple(season.visits)
+
+
+def _save_route(store: Store, season: StoredSeason, stamp: str) -> None:
+    route = msgspec.json.encode((stamp, season.route, tuple(season.visits))).decode()
+    key = _ROUTE_KEY.format(season.block.id)
+    store.database.execute("REPLACE INTO progress VALUES (?, ?)", [key, route])
 
 
 def _compute_stamp(store: StoreReader, block: Block) -> str:
@@ -283,10 +292,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
         _replace(store.database, rows, "block_id = ?", block)
         progress = stamp if is_complete else ""
         store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
-        route = msgspec.json.encode((stamp, season.route, tuple(season.visits))).decode()
-        store.database.execute(
-            "REPLACE INTO progress VALUES (?, ?)", [_ROUTE_KEY.format(block), route]
-        )
+        _save_route(store, season, stamp)
 
     store.transact(finish)
 

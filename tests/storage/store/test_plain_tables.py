@@ -193,3 +193,5 @@ def test_route_is_read_without_a_fold_until_its_block_changes(tmp_path: Path) ->
             assert load_route(store, block) == ((8,), (day,))
         store.append(events.TagAssigned(block_id, 9, "1"))
         assert load_route(store, block) == ((8, 9), (day,))
+        with patch.object(type(store), "load_season", side_effect=AssertionError):
+            assert load_route(store, block) == ((8, 9), (day,))
