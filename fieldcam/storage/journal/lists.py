@@ -189,7 +189,8 @@ def _build_sheet(
     """Return the tracker's input for a scan's caliper sheet."""
     entries = []
     is_check = scan.is_calipered and not scan.has_own_sheet
-    for line in () if is_check else scan.entries.values():
+    lines = {} if is_check else scan.entries
+    for line in lines.values():
         earlier = _follow_pixels(line.earlier, cluster, views, earlier_scans)
         if isinstance(line, events.Calipered):
             entries.append(SheetEntry(line.number, earlier, diameter_mm=line.diameter_mm))
