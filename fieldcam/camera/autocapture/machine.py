@@ -173,6 +173,8 @@ class _Stay:
     listed: FruitletList = field(default_factory=FruitletList)
     has_tried: bool = False
     """Whether it has had a complete pass or a deliberate photo since the camera came to it."""
+    has_returned: bool = False
+    """Whether the camera has left it after such a try, and has come back."""
     has_just_finished: bool = False
     """Whether its scan has become complete."""
     failures: int = 0
@@ -689,10 +691,8 @@ class CaptureMachine:
 
     def _arrive(self, tag_id: int) -> None:
         """Forget the earlier attempts at a cluster that the camera comes to, if it is still due."""
-        listed = self.advice.apply(self._stay.listed)
-        is_check_shown = listed.needs_check and not listed.next_step.is_move
-        if not is_check_shown:  # Another pass would take the check off the screen.
-            self._stay.has_tried = False
+        self._stay.has_returned |= self._stay.has_tried
+        self._stay.has_tried = False
         self._special.asked = None
         self.is_at_cluster = True
         if self._walk.route.get_state(tag_id).is_due:
@@ -711,7 +711,10 @@ class CaptureMachine:
             return False
         if not self._sight.is_at(tag_id):
             return state.is_due
-        has_usable_pass = bool(self._stay.listed.used) and not self._stay.listed.is_interrupted
+        listed = self.advice.apply(self._stay.listed)
+        if self._stay.has_returned and listed.needs_check and not listed.next_step.is_move:
+            return False  # Another pass would take the check off the screen.
+        has_usable_pass = bool(listed.used) and not listed.is_interrupted
         has_succeeded = self._stay.has_tried and has_usable_pass
         return not (has_succeeded or self._attempts[tag_id].is_closed)
 
