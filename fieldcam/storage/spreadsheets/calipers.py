@@ -52,6 +52,7 @@ from fieldcam.storage.spreadsheets.layouts import (
     visit_columns,
 )
 from fieldcam.storage.spreadsheets.ledger import (
+    FRUIT_NUMBERS,
     IGNORE,
     NOT_READ,
     Ledger,
@@ -63,7 +64,6 @@ from fieldcam.storage.spreadsheets.ledger import (
 from fieldcam.storage.spreadsheets.patterns import RowPatterns, SizeLabels
 from fieldcam.storage.spreadsheets.readers import read_sheets
 from fieldcam.storage.spreadsheets.readings import (
-    FRUIT_NUMBERS,
     check_fruit_numbers,
     list_readings,
 )

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import date
 from enum import IntEnum
 from functools import lru_cache, partial
+from itertools import zip_longest
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
@@ -31,6 +32,7 @@ from fieldcam.storage.spreadsheets.headers import (
     parse_tree,
 )
 from fieldcam.storage.spreadsheets.ledger import (
+    FRUIT_NUMBERS,
     IGNORE,
     LATERAL,
     SUMMARY,
@@ -513,6 +515,12 @@ def parse_cells(
     cluster = _require_column(table, CLUSTER)
     problems.add(*table.bad_rows)
     rows, merged = _fill_rows(table, cluster)
+    if _may_hide_fruit_names(table) and roles.get(FRUIT_NUMBERS) != IGNORE:
+        raise InputError(
+            f"{table.name}: the column {FRUIT[0]} is missing.",
+            'Name it, as in --role "column C=fruit". If the fruitlets have no numbers, add'
+            f' --role "{FRUIT_NUMBERS}={IGNORE}".',
+        )
     columns_of = _detect_layout(table, dates)
     sheet_tree = _find_tree(table.sheet.title or "")
     cells = []
@@ -533,6 +541,21 @@ def parse_cells(
                 tree = replace(tree, tree=normalize_label(sheet_tree))
             cells += [_make_cell(row, tree, tag, *size) for size in sizes]
     return cells, merged
+
+
+def _may_hide_fruit_names(table: HeadedTable) -> bool:
+    """Return whether a wide table has no column of fruit names, but an unknown one that may be."""
+    if table.column(FRUIT) or not visit_columns(table):
+        return False
+    names = *list_label_columns(table), *list_size_columns(table)
+    known = {table.columns[name] for name in names}
+    body = {row.number for row in table.rows}
+    rows = (row.cells for row in table.sheet.rows if row.number in body)
+    for index, texts in enumerate(zip_longest(*rows, fillvalue="")):
+        entries = [text for text in texts if text]
+        if index not in known and 2 * len(entries) > len(texts) and len(set(entries)) > 1:
+            return True
+    return False
 
 
 def has_dates(table: HeadedTable) -> bool:

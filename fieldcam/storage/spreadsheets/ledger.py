@@ -30,6 +30,8 @@ from fieldcam.storage.spreadsheets.sheets import (
 
 IGNORE = "ignore"
 """The role of a part, code or format that doesn't matter."""
+FRUIT_NUMBERS = "fruit numbers"
+"""The name for `Roles` of the fruitlets' numbers. Ignoring them matches the sizes by rank."""
 NOT_READ = "(not read)"
 """The end of the label of a row or column that is meant for notes."""
 LATERAL = "lateral"

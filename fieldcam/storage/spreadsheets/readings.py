@@ -11,7 +11,7 @@ from itertools import pairwise
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.warnings import MAX_SHRUNK_MM
-from fieldcam.storage.spreadsheets.ledger import LeftOut, Omission
+from fieldcam.storage.spreadsheets.ledger import FRUIT_NUMBERS, LeftOut, Omission
 from fieldcam.storage.spreadsheets.record import build_record
 from fieldcam.storage.spreadsheets.sheets import Problems
 from fieldcam.storage.spreadsheets.sizes import MIN_MEDIAN_MM, FruitOnDay, name_by_size_rank
@@ -20,8 +20,6 @@ from fieldcam.types import BlockRecord, Presence
 MIN_GROUP_CLUSTERS = 10
 """Fewer whole clusters than this are too few for a forecast of their own."""
 MAX_GROUPS = 8
-FRUIT_NUMBERS = "fruit numbers"
-"""The name for `Roles` of the fruitlets' numbers. Ignoring them matches the sizes by rank."""
 MIN_SHRUNK, MIN_SHRUNK_FRACTION = 5, 0.03
 """Typos make fewer fruitlets shrink than this."""
 
