@@ -115,7 +115,13 @@ class CaptureLoop:
     def lock_for_request(self) -> Iterator[CaptureMachine]:
         """Yield the machine for a long task, during which previews are shown but not acted on."""
         with self._request_lock, self.lock_machine() as machine:
+            self._catch_up(machine)  # The operator has seen those frames.
             yield machine
+
+    def _catch_up(self, machine: CaptureMachine) -> None:
+        """Give the machine the previews that it missed, which are too old for a photo."""
+        for _ in range(len(self._missed)):
+            machine.on_preview(*self._missed.popleft(), flash_ready=False)
 
     def pop_events(self) -> Iterator[CaptureEvent]:
         """Yield and remove the events that the walk has not handled. Only its thread may do so."""
@@ -203,8 +209,7 @@ class CaptureLoop:
         with self.lock_machine() as machine:
             was_at_cluster = machine.is_at_cluster
             was_busy = machine.is_busy
-            while self._missed:  # Their motion still counts, but they are too old for a photo.
-                machine.on_preview(*self._missed.popleft(), flash_ready=False)
+            self._catch_up(machine)
             if preview is None:
                 machine.on_preview(None)
                 return
