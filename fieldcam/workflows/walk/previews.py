@@ -107,7 +107,7 @@ class PreviewFeed:
 
     def offer(self, preview: Preview | None) -> None:
         """Replace any frame that is still waiting. Only a recording waits for the analysis."""
-        if self._frame_s is None:
+        if self.is_recording:
             self._handle(preview)
             return
         with self._changed:

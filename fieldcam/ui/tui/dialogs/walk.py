@@ -219,8 +219,7 @@ class DatePrompts:
 
         def answered(is_wrong: bool | None) -> None:
             if is_wrong:
-                form = FormDialog("What is today's date?", [DATE_FIELD], answers.parse_day)
-                self._app.push_screen(form, given)
+                self._ask_for_today(given)
 
         def given(day: date | None) -> None:
             if day is None:
@@ -240,6 +239,10 @@ class DatePrompts:
         self._announce(Notice(question, bad=True, tune=Tune.QUESTION, speech="check the date"))
         self._app.push_screen(YesNoDialog(question), answered)
 
+    def _ask_for_today(self, given: Callable[[date | None], None]) -> None:
+        form = FormDialog("What is today's date?", [DATE_FIELD], answers.parse_day)
+        self._app.push_screen(form, given)
+
     def _ask_about_date(self) -> None:
         """Open today's visit, first asking for the right date if the clock is implausible.
 
@@ -251,9 +254,7 @@ class DatePrompts:
             if yes:
                 self._open_visit(today, None)
             else:
-                self._app.push_screen(
-                    FormDialog("What is today's date?", [DATE_FIELD], answers.parse_day), given
-                )
+                self._ask_for_today(given)
 
         def given(day: date | None) -> None:
             notice = Notice(
