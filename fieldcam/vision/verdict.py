@@ -36,6 +36,7 @@ from fieldcam.vision.calibration.drift import (
     DRIFT_SIZE,
     TagMatch,
     compute_excess_size_error,
+    compute_shared_size_error,
     remove_size_bias,
     row_disagreement_px,
     tag_disparity_px,
@@ -282,14 +283,15 @@ def _explain_mismatch(evidence: PhotoEvidence) -> str:
 def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Finding | None:
     """Check for calibration drift or mismatched images, from the tag in both."""
     rows_px = row_disagreement_px(match)
-    size_error = evidence.tag_size_error
+    size_error = compute_shared_size_error(match, evidence.calibration, evidence.tag_size_mm)
     excess_size_error = compute_excess_size_error(size_error)
     is_resized = size_error is None or abs(remove_size_bias(size_error)) > MOVED_SIZE
     has_moved = is_resized or evidence.quality.matches.has_vertical_parallax
     is_far_off = rows_px > MISPAIRED_ROWS_PX or excess_size_error > MISPAIRED_SIZE
     hint = ""
-    if rows_px <= DRIFT_ROWS_PX and size_error is not None:  # The tag may only be misprinted.
-        hint = _format_tag_size_hint(size_error, evidence.tag_size_mm)
+    if rows_px <= DRIFT_ROWS_PX and evidence.tag_size_error is not None:
+        # The tag may only be misprinted.
+        hint = _format_tag_size_hint(evidence.tag_size_error, evidence.tag_size_mm)
     if is_far_off or (rows_px > DRIFT_ROWS_PX and has_moved):
         return retake(ReasonCode.MISPAIRED, hint + _explain_mismatch(evidence))
     if rows_px > BAD_DRIFT_ROWS_PX or excess_size_error > BAD_DRIFT_SIZE:

@@ -278,3 +278,14 @@ def test_no_retake_is_advised_if_one_frame_does_not_fit_the_calibration() -> Non
 def test_frames_that_were_rectified_already_need_confirmation() -> None:
     verdict = judged(evidence(was_rectified=True))
     assert (verdict.status, verdict.reasons[0].code) == (Status.CONFIRM, "already_rectified")
+
+
+@pytest.mark.parametrize("error_px", [-6.0, -4.0, 4.0, 6.0])
+def test_one_misplaced_corner_does_not_indicate_drift(error_px: float) -> None:
+    def misplace(wider: float) -> set[str]:
+        tag = in_right(make_tag(), wider=wider)
+        (x, y), *others = tag.corners_px
+        return codes(evidence(right_tag=replace(tag, corners_px=((x + error_px, y), *others))))
+
+    assert misplace(GAMMA_BIAS) == set()
+    assert misplace(GAMMA_BIAS + 0.04) == {"calibration_drift"}

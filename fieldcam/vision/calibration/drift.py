@@ -12,7 +12,7 @@ from statistics import median
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Calibration, TagPose
+from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Calibration, Floats, TagPose
 
 Corners = npt.NDArray[np.float64]
 TAG_SIZE_BIAS = -0.0055
@@ -35,18 +35,36 @@ def tag_disparity_px(match: TagMatch) -> float:
 def compute_tag_size_error(
     match: TagMatch, calibration: Calibration, tag_size_mm: float = TAG_SIZE_MM
 ) -> float | None:
-    """Return the triangulated tag side's (measured - printed) / printed.
+    """Return the mean (measured - printed) / printed of the triangulated tag's sides.
 
     The result is None if a corner has no depth. Gamma makes white bleed into black: on rendered
     pairs with gamma 1.7 to 2.4, a good calibration gives -0.006 to -0.005 instead of 0.
     """
+    sides_mm = _triangulate_sides_mm(match, calibration)
+    return None if sides_mm is None else float(sides_mm.mean()) / tag_size_mm - 1.0
+
+
+def compute_shared_size_error(
+    match: TagMatch, calibration: Calibration, tag_size_mm: float
+) -> float | None:
+    """Return the part of `compute_tag_size_error` that all four sides show.
+
+    A drift scales all sides alike. On a tilted or partly covered card, one corner's wrong depth
+    can lengthen a side by a tenth, but it leaves two sides as they are.
+    """
+    if (sides_mm := _triangulate_sides_mm(match, calibration)) is None:
+        return None
+    errors = sides_mm / tag_size_mm - 1.0
+    return float(np.clip(TAG_SIZE_BIAS, errors.min(), errors.max()))
+
+
+def _triangulate_sides_mm(match: TagMatch, calibration: Calibration) -> Floats | None:
     left, right = _corners(match)
     disparity_px = left[:, 0] - right[:, 0]
     if (disparity_px <= 0).any():
         return None
     points_mm = calibration.back_project(left, calibration.range_mm(disparity_px))
-    sides_mm = np.linalg.norm(points_mm - np.roll(points_mm, 1, axis=0), axis=1)
-    return float(sides_mm.mean()) / tag_size_mm - 1.0
+    return np.asarray(np.linalg.norm(points_mm - np.roll(points_mm, 1, axis=0), axis=1))
 
 
 def remove_size_bias(size_error: float) -> float:
