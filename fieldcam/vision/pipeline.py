@@ -25,7 +25,12 @@ from fieldcam.types.images import check_size
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.vision.manual import check_position, insert_manual, measure_manually
 from fieldcam.vision.onnx_session import OnnxModel
-from fieldcam.vision.quality import PhotoEvidence, add_fruit_quality, measure_pair_quality
+from fieldcam.vision.quality import (
+    PhotoEvidence,
+    add_fruit_quality,
+    is_disparity_confirmed,
+    measure_pair_quality,
+)
 from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.segmentation import Segmentation, Segmenter
 from fieldcam.vision.sizing import (
@@ -208,6 +213,7 @@ class Pipeline:
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 other_family, pair.other_camera,
                 pair.has_flash, pair.is_one_frame, pair.was_rectified,
+                right_tag.result() is None and is_disparity_confirmed(pair, window),
             )  # fmt: skip
             unsure_px = find_uncertain_spots(evidence)
             verdict = judge(evidence)

@@ -52,6 +52,10 @@ MIN_SCORE, MIN_FINE_SCORE = 0.75, 0.8
 MIN_PARALLAX_MATCHES = 8
 PARALLAX_GAIN = 0.6
 """Camera motion must explain the row offsets this much better than a rotated camera does."""
+CORNER_PX, MAX_CORNERS, MIN_CONFIRMED = 11, 60, 9
+"""In renders, half of the corners confirm a good pair, and at most 6 one whose rows are shifted."""
+CONFIRMED_PX = (2.5, 1.0)
+"""How far a corner may be from its expected column and row."""
 PROFILE_FRACTION = 0.11
 """A fraction of the tag's shortest side. The black border and white margin are each about 1/8."""
 STEP_PX = 0.25
@@ -153,6 +157,29 @@ def match_patches(
         if len(found) >= MIN_FOUND * len(spots):
             break
     return PatchMatches(len(spots), np.array(found, np.float64).reshape(-1, 2))
+
+
+def is_disparity_confirmed(pair: StereoPair, window: DisparityWindow) -> bool:
+    """Return whether many corners of the left image are where a disparity map puts them.
+
+    Close up, leaves look so different to the two cameras that a patch large enough for a blind
+    search seldom matches. With the disparity as a guide, a small one will do. Edges would not,
+    because some disparity makes a slanted edge fit on any row.
+    """
+    left, right = as_gray(pair.left), as_gray(pair.right)
+    region = window.region
+    is_known = np.isfinite(window.disparity_px).astype(np.uint8)
+    corners = cv2.goodFeaturesToTrack(
+        left[region.slices], MAX_CORNERS, 0.01, CORNER_PX, mask=is_known, blockSize=7
+    )
+    confirmed = 0
+    for column, row in [] if corners is None else corners.reshape(-1, 2).astype(int).tolist():
+        spot = region.x0 + column, region.y0 + row
+        guess = spot[0] - round(window.disparity_px[row, column]), spot[1]
+        found = _find_best_match(left, right, spot, guess, CORNER_PX, (FINE_REACH_PX,) * 2)
+        if found is not None and found[2] >= MIN_FINE_SCORE:
+            confirmed += bool((np.abs(np.subtract(found[:2], guess)) < CONFIRMED_PX).all())
+    return confirmed >= MIN_CONFIRMED
 
 
 def _find_features(small: ImageU8, region: Region, most: int) -> list[tuple[int, int]]:
@@ -282,6 +309,8 @@ class PhotoEvidence:
     is_one_frame: bool = False
     was_rectified: bool = False
     """These three are as in `StereoPair`."""
+    is_disparity_confirmed: bool = False
+    """The result of that function, which is needed only if an image lacks the tag."""
 
     @property
     def tag_size_error(self) -> float | None:

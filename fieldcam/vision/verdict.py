@@ -249,12 +249,14 @@ def _cluster_range_mm(target: tuple[Detection, ...], tag: TagPose | None) -> flo
 def _judge_stereo(evidence: PhotoEvidence, degraded: bool) -> Finding | None:
     """Check that the images are in order, synchronized and consistent with the calibration.
 
-    The tag decides if both images show it, and otherwise matched patches do. `degraded` images are
-    too poor for patch matching, and their light bleed and blur can shift the tag's corners as a
-    calibration drift would.
+    The tag decides if both images show it. Otherwise, a disparity that fits clears the pair, and
+    matched patches decide the rest. `degraded` images are too poor for patch matching, and their
+    light bleed and blur can shift the tag's corners as a calibration drift would.
     """
     if evidence.tag is None or evidence.right_tag is None:
-        return None if degraded else _judge_stereo_by_patches(evidence)
+        if degraded or evidence.is_disparity_confirmed:
+            return None
+        return _judge_stereo_by_patches(evidence)
     match = (evidence.tag, evidence.right_tag)
     if tag_disparity_px(match) < 0:
         return SWAPPED

@@ -11,13 +11,17 @@ from support.factories.evidence import UNREAD, evidence, judged, make_fruitlet, 
 from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.types import DisparityWindow, ImageU8, ReasonCode, Region, StereoPair, TagPose
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.quality import (
+    PatchMatches,
     add_fruit_quality,
     match_patches,
     measure_edge_blur_px,
     measure_pair_quality,
     measure_tag_blur_px,
 )
+from fieldcam.vision.self_test import SAMPLE_CAMERA, load_sample_pair
 from fieldcam.vision.tags import detect_tags
 
 TAG_CORNERS_PX = 100 + 55.0 * IMAGE_CORNERS
@@ -178,3 +182,21 @@ def test_patches_are_sought_again_if_a_leaf_fills_the_region() -> None:
     left[200:400, 300:500] = leaf[200:400, 300:500]
     matches = match_patches(left, right, Region(320, 220, 480, 380))
     assert matches.matched_fraction > 0.4 and matches.rows_px == pytest.approx(0, abs=0.5)
+
+
+@pytest.mark.parametrize(
+    ("rows_px", "columns_px", "is_good"),
+    [(0, 0, True), (-3, 0, False), (12, 0, False), (0, 300, False)],
+)
+def test_pair_whose_patches_do_not_match_keeps_its_sizes_if_its_disparity_fits(
+    rows_px: int, columns_px: int, is_good: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unmatched = PatchMatches(96, np.zeros((0, 2)))
+    monkeypatch.setattr("fieldcam.vision.quality.match_patches", lambda *_: unmatched)
+    monkeypatch.setattr("fieldcam.vision.pipeline.find_in_right", lambda *_: None)
+    pair = load_sample_pair()
+    pair = replace(pair, right=np.roll(pair.right, (rows_px, columns_px), axis=(0, 1)))
+    result = Pipeline.from_models(find_models()).analyze(pair, SAMPLE_CAMERA)
+    codes = {reason.code for reason in result.verdict.reasons}
+    assert (ReasonCode.MISPAIRED not in codes) == is_good
+    assert any(fruitlet.diameter_mm for fruitlet in result.fruitlets) == is_good
