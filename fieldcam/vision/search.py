@@ -48,8 +48,10 @@ SEARCH_FRACTION = 1 / 11
 With this value the stereo network sees fruitlets at the size used in training, whatever their
 range.
 """
-EXTRA_HEIGHT_MM = 22.0
+EXTRA_ABOVE_MM = 22.0
 """What is added beyond the card's top edge, because most cards hang below their clusters."""
+EXTRA_BELOW_MM, AIMED_BELOW_MM = 40.0, 15.0
+"""What is added below, if the aim is this far below the tag. The card ends 57 mm below its tag."""
 STEREO_MARGIN_MM = 30.0
 """The margin around the detections in which depth shows whether a missing fruitlet is occluded."""
 SHIFT_FRACTION = 1 / 3
@@ -69,7 +71,8 @@ def get_tag_region(tag: TagPose, calibration: Calibration, width_px: int, height
     """Return the region that reaches 112 mm above a tag and 90 mm to its other sides, clipped.
 
     It is widened to include the surroundings of the image center if that lies inside it, because
-    an operator aims at the cluster on whichever side of it the tag hangs.
+    an operator aims at the cluster on whichever side of it the tag hangs. If the center is below
+    the tag, the region reaches 130 mm downward, for a cluster that hangs below the whole card.
     """
     whole = Region.whole(width_px, height_px)
     range_mm = tag.range_mm
@@ -77,10 +80,13 @@ def get_tag_region(tag: TagPose, calibration: Calibration, width_px: int, height
         return whole
     px_per_mm = calibration.px_per_mm(range_mm)
     half_px = _side_px(range_mm, calibration) / 2
-    square = Region.around([tag.center_px], half_px)
     aim_px = (width_px / 2, height_px / 2)
-    x, y, _ = EXTRA_HEIGHT_MM * px_per_mm * tag.up
-    regions = [square, Region.around([(tag.center_px[0] + x, tag.center_px[1] + y)], half_px)]
+    up_px = px_per_mm * tag.up[:2]
+    shifts_mm = [0.0, EXTRA_ABOVE_MM]
+    if np.subtract(tag.center_px, aim_px) @ tag.up[:2] > AIMED_BELOW_MM * px_per_mm:
+        shifts_mm.append(-EXTRA_BELOW_MM)
+    centers_px = (tag.center_px + shift_mm * up_px for shift_mm in shifts_mm)
+    regions = [Region.around([(x, y)], half_px) for x, y in centers_px]
     if math.dist(aim_px, tag.center_px) < half_px:
         regions.append(Region.around([aim_px], AIM_REACH_MM * px_per_mm))
     x0, y0, x1, y1 = zip(*map(astuple, regions), strict=True)

@@ -182,6 +182,14 @@ def test_cluster_is_found_above_below_and_beside_its_tag(offset_mm: tuple[int, i
     assert fruitlet.diameter_mm == pytest.approx(9.0, abs=0.15)
 
 
+@pytest.mark.parametrize("tag_y_mm", [-25.0, -45.0])
+def test_cluster_below_its_whole_card_is_searched_whole(tag_y_mm: float) -> None:
+    offsets_mm = (0, 70), (-20, 85), (18, 100), (0, 116)
+    fruits = [Fruit((x_mm, tag_y_mm + y_mm, 440.0), 9.0) for x_mm, y_mm in offsets_mm]
+    result = analyze_scene(fruits, [tag_pose(0.0, tag_y_mm)])
+    assert sum(fruitlet.diameter_mm is not None for fruitlet in result.fruitlets) == len(fruits)
+
+
 def test_cluster_above_its_card_wins_over_a_stray_and_a_cluster_below() -> None:
     above = [Fruit((x, -75.0, 440.0), 8.0) for x in (-30.0, -15.0, 0.0)]
     below = [Fruit((x, 65.0, 440.0), 8.0) for x in (-12.0, 12.0)]
