@@ -1,4 +1,4 @@
-"""The dates, the pipeline and the cache name that the evaluations of rendered scans share."""
+"""The dates and the pipeline that the evaluations of rendered scans share."""
 
 from datetime import date, timedelta
 from functools import cache
@@ -6,7 +6,6 @@ from functools import cache
 import cv2
 
 from export.simulator.capture import FIRST_DAY
-from fieldcam import __version__
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
@@ -21,8 +20,3 @@ def load_pipeline() -> Pipeline:
     """Return this process's pipeline."""
     cv2.setNumThreads(1)
     return Pipeline.from_models(find_models())
-
-
-def get_cache_name() -> str:
-    """Return a folder name that changes with the version and the networks."""
-    return "-".join([__version__, *(digest[:12] for digest in find_models().hashes.values())])

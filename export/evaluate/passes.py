@@ -109,13 +109,13 @@ def evaluate_passes(
     crop load, and simulated operators who check the lists. It also gives the rates of misses and
     false positives that the simulated blocks use.
 
-    Each cluster's data folder is kept for this version, so an interrupted run resumes, and a change
-    to the tracker is judged without rendering. After a change to the capture, the analysis or the
-    simulator, delete `export/.cache/passes`.
+    Each cluster's data folder is kept, so an interrupted run resumes, and a change to the tracker
+    is judged without rendering. Another version or network analyzes the kept photos again. After a
+    change to the capture or the simulator, delete `export/.cache/passes`.
 
     Args:
-        seed: The seed of a block for the flash rig. The app was tuned on 101, 721, 722, 1091 and
-            1092.
+        seed: The seed of a block for the flash rig. The app was tuned on 101, 721, 722, 1091,
+            1092, 1301 and 1302.
         daylight_seed: Also walk a block of this seed with a ZED Mini, and score the operators on
             both blocks together.
         clusters: The number of clusters in each block.

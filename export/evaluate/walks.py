@@ -3,7 +3,7 @@
 import shutil
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
@@ -11,11 +11,12 @@ import msgspec
 
 from export.common import open_process_pool
 from export.data.render_sweeps import DAYS, ViewTruth, describe_view, is_windy, plan_block
-from export.evaluate.common import get_cache_name, load_pipeline, to_visit_date
+from export.evaluate.common import load_pipeline, to_visit_date
 from export.evaluate.pass_scores import PassedCluster
 from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.hand_held import HandHeldCamera
+from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
@@ -25,11 +26,14 @@ from fieldcam.season.queries.images import load_rectified_pair
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, open_read_only, open_store
+from fieldcam.tracking.listing import list_fruitlets
+from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
-from fieldcam.types import DataKind, Detection, EntryId, StereoPair
+from fieldcam.types import AnalysisResult, DataKind, Detection, EntryId, StereoPair
 from fieldcam.types.results import PointPx, SpanPx
-from fieldcam.types.serialization import dump_json
+from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
+from fieldcam.vision.model_registry import find_models
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.headless import walk_to_end
 from fieldcam.workflows.walk.live_walk import WalkConfig
@@ -111,6 +115,33 @@ class ClusterWalk:
                         break
         write_durably(self.folder / "loops.json", dump_json(loops))
 
+    def update(self) -> None:
+        """Walk both visits or, if another version has walked them, analyze its photos again.
+
+        The walk's choice of photos does not depend on their results. As on a walk, each photo is
+        searched where the earlier ones have located the cluster.
+        """
+        if not self.is_done:
+            self.run()
+        results = (view.result for scan in self.load_cluster().scans for view in scan.views)
+        if all(_is_current(result) for result in results):
+            return
+        pipeline = load_pipeline()
+        scans: list[ScanInput] = []
+        for stored in self.load_cluster().scans:
+            scan = replace(stored, views=())
+            for view in stored.views:
+                old = view.result
+                listed = list_fruitlets(track_fruitlets([*scans, scan]), scan.day)
+                expected = listed.build_expectation(old.expectation.tag_id, view.is_followed)
+                new = pipeline.analyze(self.load_pair(view.id), old.calibration, expected)
+                scan = replace(scan, views=(*scan.views, replace(view, result=new)))
+            scans.append(scan)
+        with open_store(self.folder / "data", DataKind.SIMULATED) as store:
+            for view in (view for scan in scans for view in scan.views):
+                encoded = parse_result(dump_json(view.result))
+                store.save_result(view.id, encoded, view.result.timing_ms["total"])
+
     def load_loops(self) -> list[Loop]:
         """Return the loops of both days, in order."""
         return msgspec.json.decode((self.folder / "loops.json").read_bytes(), type=list[Loop])
@@ -143,15 +174,18 @@ class ClusterWalk:
             return store.choose_season(None)
 
 
+def _is_current(result: AnalysisResult) -> bool:
+    return (result.software_version, result.models) == (__version__, find_models().hashes)
+
+
 def walk_block(seed: int, camera: CameraPreset, clusters: int, processes: int) -> list[ClusterWalk]:
-    """Walk the first clusters of a seed's block, except those that this version has walked."""
+    """Walk the first clusters of a seed's block. The photos of an earlier run are used again."""
     block = plan_block(seed, camera)
-    folder = FOLDER.resolve() / get_cache_name() / f"{camera}-{seed}"
+    folder = FOLDER.resolve() / f"{camera}-{seed}"
     walks = [ClusterWalk(block, index, folder / f"{index:02d}") for index in range(clusters)]
-    missing = [walk for walk in walks if not walk.is_done]
-    if reused := clusters - len(missing):
+    if reused := sum(walk.is_done for walk in walks):
         print(f"Reusing {format_count(reused, 'cluster')} from {folder}.", file=sys.stderr)
     with open_process_pool(processes) as pool:
-        for done, _ in enumerate(pool.map(ClusterWalk.run, missing), reused + 1):
+        for done, _ in enumerate(pool.map(ClusterWalk.update, walks), 1):
             print(f"Walked {done} of {format_count(clusters, 'cluster')}.", file=sys.stderr)
     return walks

@@ -8,6 +8,7 @@ from unittest.mock import Mock
 
 import numpy as np
 import pytest
+from support.recordings import WalkedDemo
 
 from export.data.render_sweeps import DAYS, plan_block
 from export.evaluate import walks
@@ -101,3 +102,23 @@ def test_only_clusters_without_their_data_are_walked_again(
     walks.walk_block(1091, CameraPreset.FLASH_RIG, clusters=2, processes=1)
     assert circle.call_count == len(DAYS)
     assert len(freed.load_cluster().scans) == len(DAYS)
+
+
+def test_another_version_analyzes_the_kept_photos_again(
+    walked_demo: WalkedDemo, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    plan = plan_block(1091, CameraPreset.FLASH_RIG)
+    clusters = (replace(plan.clusters[0], tag_id=8),)
+    walk = ClusterWalk(replace(plan, clusters=clusters), 0, tmp_path)
+    shutil.copytree(walked_demo.folder, tmp_path / "data")
+    (tmp_path / "loops.json").write_text("[]")
+    views = [view for scan in walk.load_cluster().scans for view in scan.views]
+    newer = replace(views[0].result, software_version="9.0")
+    pipeline = Mock(**{"analyze.return_value": newer})
+    monkeypatch.setattr(walks, "load_pipeline", lambda: pipeline)
+    walk.update()
+    assert pipeline.analyze.call_count == 0
+    monkeypatch.setattr(walks, "__version__", "9.0")
+    for _ in range(2):
+        replace(walk).update()
+        assert pipeline.analyze.call_count == len(views)
