@@ -19,6 +19,7 @@ GROUPS = {
     "Train": {
         "adapt": "torch_commands:adapt",
         "train-segmentation": "torch_commands:train_segmentation",
+        "train-spurs": "torch_commands:train_spurs",
         "train-stereo": "torch_commands:train_stereo",
         "tune-uncertainty": "evaluate.tune_uncertainty:tune_uncertainty",
     },

@@ -226,6 +226,34 @@ def train_stereo(
     train_network(config, data, drawn_share, photographs, workers)
 
 
+def train_spurs(
+    *,
+    out: Path,
+    cache: Path = Path("export/.cache/spurs"),
+    scenes: PositiveCount = 700,
+    steps: PositiveCount = 6000,
+    seed: Count = 1,
+    threads: Threads = 2,
+    bfloat16: Switch = False,
+) -> None:
+    """Train the network that points from a fruitlet to its spur.
+
+    `python -m export train-spurs --out models_onnx` renders clusters, trains on them from scratch,
+    and writes the ONNX file. A run that is started again continues where it stopped.
+
+    Args:
+        out: The folder that holds the manifest.
+        cache: The folder for the renders and the checkpoint.
+        scenes: The number of scenes, which have about 20 views of fruitlets each.
+        steps: The training steps.
+        seed: The seed of the initial weights and the batches.
+        bfloat16: Use bfloat16, which is faster on CPUs that support it.
+    """
+    from export.train.spurs import train_network
+
+    train_network(out, cache, scenes, steps, seed, threads, bfloat16)
+
+
 def convert_backbone(*, out: Path, model: str = BACKBONE) -> None:
     """Download DINOv2 and convert it to the backbone.
 

@@ -54,7 +54,7 @@ class PlacedFruitlet:
         """Return the ground truth after the spur is turned by (3, 3) and shifted by (3,)."""
         center_mm = rotation @ self.center_mm + shift_mm
         axis = rotation @ self.axis
-        return SceneFruitlet(fruitlet_id, self.anatomy, center_mm, axis)
+        return SceneFruitlet(fruitlet_id, self.anatomy, center_mm, axis, shift_mm)
 
 
 def draw_spur_direction(rng: np.random.Generator) -> F32:
@@ -192,6 +192,8 @@ class SceneFruitlet:
     center_mm: F32
     axis: F32
     """The (3,) unit vector from the stalk to the calyx."""
+    spur_mm: F32
+    """The (3,) point at which its stalk meets those of its cluster."""
 
     @property
     def diameter_mm(self) -> float:

@@ -39,6 +39,8 @@ TYPICAL_DIAMETER_MM = 8.0
 """The diameter that is assumed in placing a fruitlet that has no size."""
 MAX_OUTLINE_BOXES = 1.5
 """The longest plausible outline of a fruit without a size, relative to its box."""
+MIN_STALK_SDS = 4.0
+"""A vote for a spur is shown only if it is this many of its errors away from the fruit."""
 TAP_RADIUS = 1.1
 """A tap means a ring if it is within this many of its radii."""
 
@@ -195,6 +197,15 @@ class Flag(StrEnum):
         return self.replace("_", " ")
 
 
+@dataclass(frozen=True, slots=True)
+class SpurVote:
+    """Where one image suggests that a fruit's stalk meets the others of its cluster."""
+
+    at_px: PointPx
+    sd_px: float
+    """The error along each axis. It is large for whatever has no stalk, such as a leaf."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Detection:
     """A fruit that one view shows, which may belong to any cluster."""
@@ -224,6 +235,8 @@ class Detection:
     """The standard deviation of the diameter, or None if it is unavailable."""
     appearance: bytes = b""
     """The backbone's mean features over the mask as little-endian float16, or empty if unknown."""
+    spur: SpurVote | None = None
+    """None if the image's scale is unknown, and for a circle that has no depth."""
 
     @property
     def reach_px(self) -> float:
@@ -265,6 +278,23 @@ def find_detection(detections: Iterable[Detection], point_px: PointPx) -> Detect
         if math.dist(detection.center_px, point_px) < detection.reach_px
     )
     return min(near, key=lambda detection: math.dist(detection.center_px, point_px), default=None)
+
+
+def locate_spur_px(detections: Iterable[Detection]) -> PointPx | None:
+    """Return where one image shows the spur of a cluster's detections, or None if it does not.
+
+    That is the most central of the votes that are certain enough to have a direction.
+    """
+    votes = []
+    for detection in detections:
+        vote = detection.spur
+        if vote and math.dist(detection.center_px, vote.at_px) > MIN_STALK_SDS * vote.sd_px:
+            votes.append(vote)
+
+    def measure_disagreement(vote: SpurVote) -> float:
+        return sum(math.dist(vote.at_px, other.at_px) / other.sd_px for other in votes)
+
+    return min(votes, key=measure_disagreement).at_px if votes else None
 
 
 def find_tapped(detections: Iterable[Detection], point_px: PointPx) -> Detection | None:

@@ -28,6 +28,8 @@ MANIFEST_SCHEMA = 1
 BUNDLED_FOLDER = find_bundled_folder("models_onnx")
 BACKBONE_PATH = BUNDLED_FOLDER / "backbone.onnx"
 """The frozen backbone that the bundled segmentation network and its adapted versions share."""
+SPURS_PATH = BUNDLED_FOLDER / "spurs.onnx"
+"""The network that points from a fruit to its spur, whichever network detected the fruit."""
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 BUNDLED_NETWORKS_NOTICE = (
     "The bundled networks have not yet been checked against calipers on real fruitlets."
@@ -186,6 +188,10 @@ def verify_model(model: ModelFile) -> None:
             f"{BACKBONE_PATH} is not the backbone that {model.path.name} was trained with.",
             "Reinstall fieldcam. If this is a custom network, train it again.",
         )
+    if model.role is NetworkRole.SEGMENTATION:  # The spur network completes every detector.
+        entry = _read_manifest(BUNDLED_FOLDER).get(SPURS_PATH.stem, {})
+        if hash_file(SPURS_PATH) != entry.get("sha256"):
+            raise ModelError(f"{SPURS_PATH} does not match its manifest.", "Reinstall fieldcam.")
 
 
 def add_model(
