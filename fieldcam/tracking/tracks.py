@@ -240,6 +240,7 @@ def _move_without_size(outline: Outline, warp: PixelWarp) -> Detection:
         box_px=(x0 + dx, y0 + dy, x1 + dx, y1 + dy),
         mask=replace(old.mask, x0=old.mask.x0 + dx, y0=old.mask.y0 + dy),
         outline=None,
+        spur=None,
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from fieldcam._util.cpu import detect_cpu_class
 from fieldcam._version import __version__
@@ -23,8 +23,10 @@ from fieldcam.types import (
 )
 from fieldcam.types.images import check_size
 from fieldcam.types.results import PointPx, SpanPx
+from fieldcam.vision import spurs
 from fieldcam.vision.manual import check_position, insert_manual, measure_manually
-from fieldcam.vision.onnx_session import OnnxModel
+from fieldcam.vision.model_registry import SPURS_PATH, Models
+from fieldcam.vision.onnx_session import Network, OnnxModel
 from fieldcam.vision.quality import (
     PhotoEvidence,
     add_fruit_quality,
@@ -50,9 +52,6 @@ from fieldcam.vision.tags import (
 )
 from fieldcam.vision.verdict import find_uncertain_spots, judge
 
-if TYPE_CHECKING:
-    from fieldcam.vision.model_registry import Models
-
 INVALID_STEREO_REASONS = {ReasonCode.SWAPPED_CAMERAS, ReasonCode.MISPAIRED}
 """Verdict reasons that make the disparity meaningless."""
 
@@ -76,8 +75,10 @@ class Pipeline:
         models: Mapping[str, str] | None = None,
         parameters: Parameters | None = None,
         read_tags: TagReader = detect_tags,
+        spur_network: Network | None = None,
     ) -> None:
-        self.stages = Stages(segmenter, matchers, parameters or Parameters(), read_tags)
+        parameters = parameters or Parameters()
+        self.stages = Stages(segmenter, matchers, parameters, read_tags, spur_network)
         self.models = dict(models or {})
         self.networks: dict[str, OnnxModel] = {}
         """The ONNX graphs of the stages, by name."""
@@ -94,6 +95,7 @@ class Pipeline:
             {Matcher.RAFT: raft, Matcher.SGBM: SgbmMatcher()},
             models.hashes,
             Parameters(sizing=sizing, max_width_sd=masks.max_width_sd),
+            spur_network=OnnxModel(SPURS_PATH, spurs.SIGNATURE, threads=1),
         )
         backbone = None if segmenter.backbone is None else segmenter.backbone.network
         networks = {"backbone": backbone, "segmentation": segmenter.network, "stereo": raft.network}
@@ -169,9 +171,11 @@ class Pipeline:
         if result.window is None or not INVALID_STEREO_REASONS.isdisjoint(codes):
             raise InputError("This photo has no reliable depth.", "Retake it.")
         task = AnalysisTask(pair, result.calibration, result.expectation, result.settings)
-        return measure_manually(
-            self.stages, task, result.tag, result.window, result.fruitlets, at_px
-        )
+        stages = self.stages
+        manual = measure_manually(stages, task, result.tag, result.window, result.fruitlets, at_px)
+        if manual is not None:
+            (manual,) = stages.follow_stalks(pair.left, [manual], result.calibration, result.tag)
+        return manual
 
     def _run_stages(self, task: AnalysisTask, timer: StageTimer) -> AnalysisResult:
         """Run one analysis pass, from tag detection to fruitlet sizes and the verdict."""
@@ -200,6 +204,8 @@ class Pipeline:
         for at_px in task.manual_px:
             if manual := measure_manually(stages, task, tag, window, fruitlets, at_px):
                 fruitlets = insert_manual(fruitlets, manual)
+        with timer.stage("spurs"):
+            fruitlets = stages.follow_stalks(pair.left, fruitlets, calibration, tag)
         faint_px = tuple(
             at for at in segmented.faint_px if not any(f.mask.covers(at) for f in fruitlets)
         )

@@ -9,6 +9,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from statistics import median
 from time import perf_counter
 
 import numpy as np
@@ -17,6 +18,7 @@ from fieldcam.types import (
     Calibration,
     Detection,
     DisparityWindow,
+    ImageU8,
     Instance,
     Matcher,
     Method,
@@ -37,10 +39,12 @@ from fieldcam.vision.clustering import (
     merge_split_clusters,
     reclaim_fruitlets,
 )
+from fieldcam.vision.onnx_session import Network
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.segmentation import Detections, Segmentation
 from fieldcam.vision.sizing import SizedOutline, SizingParameters, size_by_paper, size_fruitlet
+from fieldcam.vision.spurs import add_spur_votes
 from fieldcam.vision.stereo import StereoMatcher
 from fieldcam.vision.tags import TagReader, choose_tag
 
@@ -87,6 +91,7 @@ class Stages:
     matchers: Mapping[Matcher, StereoMatcher]
     parameters: Parameters
     read_tags: TagReader
+    spur_network: Network | None = None
 
     def find_tags(self, task: AnalysisTask) -> tuple[TagPose | None, tuple[TagPose, ...]]:
         """Return the cluster's tag in the left image, if any, and all tags in view."""
@@ -130,6 +135,24 @@ class Stages:
             make_fruitlet(index, *parts, calibration)
             for index, parts in enumerate(zip(instances, clouds, sizes, strict=True))
         )
+
+    def follow_stalks(
+        self,
+        image: ImageU8,
+        fruitlets: Sequence[Detection],
+        calibration: Calibration,
+        tag: TagPose | None,
+    ) -> tuple[Detection, ...]:
+        """Add each fruitlet's vote for its spur, unless nothing gives the image's scale.
+
+        A fruitlet without a range is taken to be as far away as the others, or else as the tag.
+        """
+        ranges_mm = [fruitlet.range_mm for fruitlet in fruitlets if fruitlet.range_mm]
+        usual_mm = median(ranges_mm) if ranges_mm else tag and tag.range_mm
+        if self.spur_network is None or not usual_mm:
+            return tuple(fruitlets)
+        scales = [calibration.px_per_mm(fruitlet.range_mm or usual_mm) for fruitlet in fruitlets]
+        return add_spur_votes(self.spur_network, image, fruitlets, scales)
 
     def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         """Size all fruitlets of one capture, preserving their order.

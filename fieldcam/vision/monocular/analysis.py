@@ -126,7 +126,7 @@ def analyze_pass(
         detect_cpu_class(),
         pipeline.providers,
     )
-    return _mark_clusters(stages, views, result)
+    return _mark_clusters(stages, views, images, result)
 
 
 def outline_views(
@@ -260,14 +260,23 @@ def _to_detection(index: int, outline: FruitOutline, fruit: PassFruit | None) ->
     )
 
 
-def _mark_clusters(stages: Stages, views: Sequence[OutlinedView], result: PassResult) -> PassResult:
-    """Return a result whose outlines are grouped into clusters, as those of a stereo view are."""
+def _mark_clusters(
+    stages: Stages, views: Sequence[OutlinedView], images: Sequence[ImageU8], result: PassResult
+) -> PassResult:
+    """Return a result whose outlines have clusters and spurs, as those of a stereo view do."""
     marked = []
-    for view, stored, shown in zip(views, result.views, result.view_results, strict=True):
+    parts = zip(views, images, result.views, result.view_results, strict=True)
+    for view, image, stored, shown in parts:
         instances = [outline.instance for outline in view.outlines]
         clustered = stages.cluster(shown.tag, instances, shown.fruitlets)
+        clustered = stages.follow_stalks(image, clustered, shown.calibration, shown.tag)
         outlines = tuple(
-            replace(detection, cluster=fruitlet.cluster, in_target=fruitlet.in_target)
+            replace(
+                detection,
+                cluster=fruitlet.cluster,
+                in_target=fruitlet.in_target,
+                spur=fruitlet.spur,
+            )
             for detection, fruitlet in zip(stored.outlines, clustered, strict=True)
         )
         marked.append(replace(stored, outlines=outlines))
