@@ -312,7 +312,7 @@ def _extend(
     # point.
     innovation_mm2 = _propagate_covariances(beam, offsets_mm, first.covariances_mm2)
     innovation_mm2 += second.covariances_mm2[index]
-    precision, determinant = _invert_symmetric(innovation_mm2)
+    precision, determinant = invert_symmetric(innovation_mm2)
     mahalanobis_squared = np.einsum("hni,hnij,hnj->hn", innovations_mm, precision, innovations_mm)
 
     # Score the branches, and keep the best. The last column is the branch without a match.
@@ -366,7 +366,7 @@ def _propagate_covariances(beam: _Hypotheses, offsets_mm: F64, covariances_mm2: 
     return np.asarray(from_pose + from_points).reshape(count, points, 3, 3)
 
 
-def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
+def invert_symmetric(matrices: F64) -> tuple[F64, F64]:
     """Return the inverses and determinants of symmetric (..., 3, 3) matrices.
 
     The adjugate formula is much faster than LAPACK for many small matrices.

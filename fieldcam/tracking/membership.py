@@ -1,34 +1,43 @@
 """Deciding which of a reconstruction's fruitlets belong to the tagged cluster.
 
-Fruitlets hang in groups, one to a spur. Every way to divide them into the tagged cluster and its
-neighbors is weighed by how compact the groups are, and by how near the tagged one is to the tag and
-to the point that the camera circled. No direction is special: the tag may hang on any side. A
-landmark may also be a false positive, such as a round leaf, which is likelier the more views should
-have seen it.
+A cluster is the fruit that shares a spur. Every way to divide the fruitlets into the tagged cluster
+and its neighbors is weighed by how well the stalks of each group meet, and by how near the tagged
+group's spur is to the tag and its fruit to the point that the camera circled. If no stalk is known,
+a spur is only known to be near its fruit, which favors compact groups. No direction is special: the
+tag may hang on any side. A landmark may also be a false positive, such as a round leaf, which is
+likelier the more views should have seen it.
 
 A set of fruitlets is written as an integer whose bits are its members.
 """
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
 
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.tracking.alignment import Ints, compute_t_log_density
+from fieldcam.tracking.alignment import Ints, compute_t_log_density, invert_symmetric
+from fieldcam.tracking.spurs import Stalk
 from fieldcam.tracking.tracks import F64
 
 MAX_CANDIDATES = 11
 """Only this many fruitlets, the nearest, are considered. The work triples with each one."""
-STALK_SD_MM, SD_PER_DIAMETER = 10.0, 0.7
+FRUIT_SD_MM, SD_PER_DIAMETER = 10.0, 0.7
 """The spread of a cluster's fruitlets along each axis, which grows once they touch."""
 FRUITLETS_PER_CLUSTER = 4.0
 NEIGHBORS_PER_MM3 = 3e-7
 """The density of other clusters."""
 MAX_NEIGHBORS = 4
-TAG_SD_MM = 35.0
-"""The offset of a cluster's center from its tag, along each axis."""
+TAG_TO_SPUR_SD_MM, SPUR_TO_FRUIT_SD_MM = 30.0, 18.0
+"""The offsets along each axis from a tag to its spur, and on to the middle of the fruit.
+
+In the paper's real frames, the medians are 35 mm to the spur and 28 mm from there to a fruitlet.
+"""
+TAG_SD_MM = math.hypot(TAG_TO_SPUR_SD_MM, SPUR_TO_FRUIT_SD_MM)
+WRONG_STALK_RATE = 0.05
+"""The fraction of the fruitlets whose views agree on a stalk that is not theirs."""
 UNAIMED_PROBABILITY = 0.2
 """The probability that a single photo was not aimed at the cluster, like those of the paper."""
 AIM_SD_MM, VIEW_AIM_SD_MM = 18.0, 20.0
@@ -106,6 +115,7 @@ class Membership:
 
 def estimate_membership(
     centers_mm: F64,
+    stalks: Sequence[Stalk],
     diameter_mm: float,
     prior: TargetPrior,
     log_odds: F64,
@@ -119,13 +129,14 @@ def estimate_membership(
 
     Args:
         centers_mm: The (N, 3) centers of at least one fruitlet.
+        stalks: The stalk of each, in the same frame.
         diameter_mm: Their typical diameter.
         prior: Where the tagged cluster should be.
         log_odds: (N,) The evidence, apart from its position, that each is the cluster's.
         false_positive_log_odds: (N,) The evidence, apart from its position, that each is no
             fruitlet.
     """
-    variance_mm2 = math.hypot(STALK_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
+    variance_mm2 = math.hypot(FRUIT_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
     # Only the fruitlets that are likeliest on their own are candidates, to limit the work.
     log_density_alone = prior.compute_log_density(
         centers_mm, np.full(len(centers_mm), variance_mm2)
@@ -138,8 +149,12 @@ def estimate_membership(
     members = _list_members(len(candidates))[1:]
     as_group, means_mm = _compute_group_likelihoods(members, centers_mm[candidates], variance_mm2)
     as_tagged = as_group + prior.compute_log_density(means_mm, variance_mm2 / members.sum(axis=1))
-    as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[candidates])
-    as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
+    tagged_by_stalks, neighbor_by_stalks = _weigh_stalks(
+        members, centers_mm[candidates], [stalks[k] for k in candidates], variance_mm2, prior.tag_mm
+    )
+    as_tagged += tagged_by_stalks + members @ log_odds[candidates]
+    as_tagged = np.append(NONE_LOG_ODDS, as_tagged)
+    as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group + neighbor_by_stalks))
 
     # Weigh the candidates that each set leaves out. They form neighboring clusters, or are single.
     # A single one is a false positive, or is all that the views show of a neighbor.
@@ -183,6 +198,55 @@ def _compute_group_likelihoods(
     log_prior = counts * math.log(FRUITLETS_PER_CLUSTER) - FRUITLETS_PER_CLUSTER
     log_normalizer = 1.5 * ((counts - 1) * math.log(2 * math.pi * variance_mm2) + np.log(counts))
     return log_prior - scatter_mm2 / (2 * variance_mm2) - log_normalizer, means_mm
+
+
+def _weigh_stalks(
+    members: Ints, centers_mm: F64, stalks: Sequence[Stalk], variance_mm2: float, tag_mm: F64 | None
+) -> tuple[F64, F64]:
+    """Return the (S,) log odds that its stalks add to each set: as the tagged one, and as another.
+
+    Both are 0 if no stalk is known. The arguments are as for `_compute_group_likelihoods`, with all
+    nonempty sets in order.
+    """
+    counts = members.sum(axis=1)
+    means_mm = members @ centers_mm / counts[:, None]
+    # Without its stalks, a set's spur is only known to be near the middle of its fruit.
+    prior_mm2 = SPUR_TO_FRUIT_SD_MM**2 + variance_mm2 / counts
+    ends_mm = centers_mm + [stalk.offset_mm for stalk in stalks]
+    precisions = np.array([stalk.precision for stalk in stalks])
+    pulls = np.einsum("nij,nj->ni", precisions, ends_mm)
+    precision = np.tensordot(members, precisions, axes=1) + np.eye(3) / prior_mm2[:, None, None]
+    pull = members @ pulls + means_mm / prior_mm2[:, None]
+    spurs_mm2, determinants = invert_symmetric(precision)
+    spurs_mm = np.einsum("sij,sj->si", spurs_mm2, pull)
+
+    # This is the likelihood of the stalks' ends with the spur integrated out, relative to that with
+    # a spur for each. A term that only one stalk's end decides would cancel, and is left out.
+    squared = (means_mm**2).sum(axis=1) / prior_mm2 - (pull * spurs_mm).sum(axis=1)
+    log_likelihoods = -(squared + np.log(determinants * prior_mm2**3)) / 2
+    singles = 2 ** np.arange(len(stalks)) - 1
+    agreement = log_likelihoods - members @ log_likelihoods[singles]
+    if tag_mm is None:
+        return (_allow_wrong_stalks(members, agreement),) * 2
+
+    # `TargetPrior` has judged the distance to the tag by the fruit, which the spur now replaces.
+    tag_mm2 = TAG_TO_SPUR_SD_MM**2 * np.eye(3)
+    inverses, determinants = invert_symmetric(spurs_mm2 + tag_mm2)
+    squared = np.einsum("si,sij,sj->s", spurs_mm - tag_mm, inverses, spurs_mm - tag_mm)
+    by_spur = compute_t_log_density(squared, determinants, 3)
+    by_fruit = _compute_log_density(means_mm - tag_mm, tag_mm2, prior_mm2)
+    as_tagged = _allow_wrong_stalks(members, agreement + by_spur - by_fruit)
+    return as_tagged, _allow_wrong_stalks(members, agreement)
+
+
+def _allow_wrong_stalks(members: Ints, log_odds: F64) -> F64:
+    """Return each set's (S,) log odds if any of its stalks may be wrong, and so say nothing.
+
+    `log_odds` are those with all stalks right. Each subset of a set may be the right ones.
+    """
+    as_right = np.exp(log_odds) * (1 - WRONG_STALK_RATE) ** members.sum(axis=1)
+    as_wrong = np.full(members.shape[1], WRONG_STALK_RATE)
+    return np.log(_add_singletons(np.append(1, as_right), as_wrong)[1:])
 
 
 def _sum_partitions(as_group: F64) -> F64:

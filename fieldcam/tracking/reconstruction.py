@@ -16,6 +16,7 @@ import numpy as np
 from fieldcam.tracking.alignment import MANUAL_LOG_ODDS, Pose, average_rotations
 from fieldcam.tracking.appearance import Embeddings
 from fieldcam.tracking.membership import TargetPrior, estimate_membership
+from fieldcam.tracking.spurs import Stalk, combine_stalks, observe_stalk
 from fieldcam.tracking.tracks import (
     F64,
     FIRST_OUTLINE_ID,
@@ -91,6 +92,11 @@ class LandmarkObservation:
         """
         is_clear = self.fruitlet.cluster is not None or self.fruitlet.in_target
         return 1.0 if is_clear else FAINT_SUPPORT
+
+    @property
+    def stalk(self) -> Stalk:
+        """Its stalk in the camera's frame, as far as this view shows it."""
+        return observe_stalk(self.fruitlet, self.center_mm[2], self.view.result.calibration)
 
     @property
     def embeddings(self) -> Embeddings:
@@ -192,6 +198,17 @@ class Reconstruction:
         rows = tuple((a, b, c) for a, b, c in mean_rotation.tolist())
         return replace(tags[0], translation_mm=(x, y, z), rotation=rows)
 
+    @cached_property
+    def stalks(self) -> dict[Landmark, Stalk]:
+        """The stalk of each landmark in the reconstruction's frame."""
+        poses = dict(self.poses)
+        return {
+            landmark: combine_stalks(
+                seen.stalk.rotate(poses[seen.view].rotation.T) for seen in landmark.observations
+            )
+            for landmark in self.landmarks
+        }
+
     @property
     def candidates(self) -> list[Landmark]:
         """The landmarks that may be the cluster's, given what the operator said."""
@@ -265,6 +282,7 @@ class Reconstruction:
         is_known_member = [landmark in known_members for landmark in landmarks]
         membership = estimate_membership(
             centers_mm=np.array([landmark.center_mm for landmark in landmarks]),
+            stalks=list(self.stalks.values()),
             diameter_mm=median(landmark.diameter_mm for landmark in landmarks),
             prior=self._build_target_prior(),
             log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, 0.0),

@@ -2,7 +2,8 @@
 
 The files are from nine stills of each loop, as `python -m export evaluate-passes --uncached` took
 them before version 0.10.0, with `--seed 721 --camera zed-mini --clusters 30` and `--seed 722
---clusters 15`.
+--clusters 15`. They have no votes for their spurs. Those that do are clusters of `--seed 1301
+--daylight-seed 1302` in which the votes matter, with coarser depth maps and without point clouds.
 
 The tracker was tuned on them, so these limits catch regressions and say nothing about accuracy. In
 particular, the goal for rates from another cluster is 7%. The flash loops miss it with 11%, and
@@ -46,7 +47,12 @@ from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 
 pytestmark = pytest.mark.integration
 LOOPS = Path(__file__).parents[1] / "samples/loops"
-BLOCKS = {"daylight": (721, CameraPreset.ZED_MINI), "flash": (722, CameraPreset.FLASH_RIG)}
+BLOCKS = {
+    "daylight": (721, CameraPreset.ZED_MINI),
+    "flash": (722, CameraPreset.FLASH_RIG),
+    "daylight-votes": (1302, CameraPreset.ZED_MINI),
+    "flash-votes": (1301, CameraPreset.FLASH_RIG),
+}
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -97,6 +103,27 @@ def test_enough_rates_are_right_and_few_are_wrong(
     assert figures["unlike_last_visit_pct"][0] <= 7
     assert sum(map(takes_stray, loops, loops[1:])) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
+
+
+def remove_votes(cluster: PassedCluster) -> PassedCluster:
+    scans = []
+    for scan in cluster.scans:
+        views = []
+        for view in scan.views:
+            fruitlets = tuple(replace(fruitlet, spur=None) for fruitlet in view.result.fruitlets)
+            views.append(View(view.id, replace(view.result, fruitlets=fruitlets)))
+        scans.append(replace(scan, views=tuple(views)))
+    return replace(cluster, scans=tuple(scans))
+
+
+@pytest.mark.parametrize(("light", "right"), [("flash-votes", 10), ("daylight-votes", 10)])
+def test_stalks_gain_rates_in_crowded_clusters(light: str, right: int) -> None:
+    loops = load_loops(light)
+    counts = list(map(score_cluster, loops))
+    assert sum(count["right"] for count in counts) >= right
+    for loop, count in zip(loops, counts, strict=True):
+        assert count["wrong"] == 0
+        assert count["right"] > score_cluster(remove_votes(loop))["right"]
 
 
 def check_all(clusters: list[PassedCluster], operator: Operator) -> list[PassedCluster]:

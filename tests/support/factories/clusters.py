@@ -27,6 +27,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.checked_lists import Pixels
+from fieldcam.types.results import SpurVote
 
 F64 = npt.NDArray[np.float64]
 CAMERA = Calibration(1440, 1080, 1717.0, 720.0, 540.0, 60.0)
@@ -52,6 +53,9 @@ class Sphere:
     """None for a fruitlet that is detected but not sized."""
     sd_mm: float | None = None
     """The standard deviation of the diameter, as reported in the result."""
+    spur_mm: F64 | None = None
+    """Where its detections say that its spur is, relative to the cluster's center, if they do."""
+    spur_sd_mm: float = 1.5
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -108,7 +112,7 @@ def made_view(
     result = AnalysisResult(
         tag=_tag(pose) if pose.tagged else None,
         tags_seen=(17,),
-        fruitlets=tuple(_fruitlet(s, center) for s, center in placed),
+        fruitlets=tuple(_fruitlet(s, center, turn) for s, center in placed),
         verdict=Verdict(Status.ACCEPT),
         window=_window(pose, placed) if has_depth_map else None,
         calibration=CAMERA,
@@ -145,12 +149,16 @@ def _project(x: float, y: float, z: float) -> tuple[float, float]:
     return x / z * CAMERA.focal_px + CAMERA.cx_px, y / z * CAMERA.focal_px + CAMERA.cy_px
 
 
-def _fruitlet(sphere: Sphere, center: F64) -> Detection:
+def _fruitlet(sphere: Sphere, center: F64, turn: F64) -> Detection:
     radius = (sphere.diameter_mm or 8.0) / 2
     x, y = _project(*center)
     half_px = radius / center[2] * CAMERA.focal_px
     side = int(2 * half_px) + 2
     rows, columns = np.mgrid[:side, :side] - side / 2
+    vote = None
+    if sphere.spur_mm is not None:
+        spur = center + turn @ (sphere.spur_mm - sphere.center_mm)
+        vote = SpurVote(_project(*spur), sphere.spur_sd_mm * CAMERA.px_per_mm(center[2]))
     return Detection(
         id=sphere.id,
         in_target=True,
@@ -168,6 +176,7 @@ def _fruitlet(sphere: Sphere, center: F64) -> Detection:
         cluster=0,
         centroid_mm=(float(center[0]), float(center[1]), float(center[2] - 0.7 * radius)),
         cloud_mm=_surface(center, radius),
+        spur=vote,
     )
 
 

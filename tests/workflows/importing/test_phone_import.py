@@ -24,6 +24,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import BlockCreated, SettingChanged
 from fieldcam.storage.store.store import open_store
+from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import TAG_SIZE_MM, DataKind, PlannedRoute, PlannedStop, Presence, Setting
@@ -73,6 +74,14 @@ def test_views_do_not_shrink_the_joint_error_again(phone_season: PhoneSeason) ->
     joint = {each.sd_mm for view in scans[0].views for each in view.target if each.sd_mm}
     listed = {each.sd_mm for each in list_fruitlets(track_fruitlets(scans), DAYS[0]).fruitlets}
     assert sorted(filter(None, listed)) == pytest.approx(sorted(joint))
+
+
+def test_stalks_of_a_phones_list_meet(phone_season: PhoneSeason) -> None:
+    with open_store(phone_season.data) as store:
+        whole = fuse_views(store.choose_season(BLOCK).load_scans(8)[0].views)
+    spurs_mm = [member.center_mm + whole.stalks[member].offset_mm for member in whole.target]
+    assert len(spurs_mm) >= 4
+    assert np.ptp(spurs_mm, axis=0).max() < 6
 
 
 def test_rate_between_a_phone_and_calipers_gets_a_warning(
