@@ -33,6 +33,7 @@ from fieldcam.report.photos import (
 from fieldcam.types import AnalysisResult, Detection, Ellipse, Flag, ImageU8, Status, TagPose
 from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.types.images import as_rgb, brighten
+from fieldcam.types.results import locate_spur_px
 from fieldcam.vision.outline import trace_pixel_outline
 
 # After Okabe and Ito's colorblind-safe palette, but light enough for dark text.
@@ -177,6 +178,7 @@ def _make_ring(fruitlet: Detection, result: AnalysisResult, is_numbered: bool) -
         is_minor=not fruitlet.in_target,
         contour=() if fits else _trace_mask(fruitlet),
         label_color=MUTED if fruitlet.in_target and fruitlet.diameter_mm is None else None,
+        spur_px=locate_spur_px(result.target) if fruitlet.in_target else None,
     )
 
 

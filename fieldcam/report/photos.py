@@ -30,6 +30,8 @@ MIN_PX = 130.0
 """The smallest crop's shorter side, which shows one fruitlet with its surroundings."""
 MINOR_SCALE = 0.65
 """The size of a minor ring's line and label, relative to the others."""
+STALK_SCALE = 0.5
+"""The width of the line to the spur, which must not hide the stalk, relative to that of a ring."""
 RING_POINTS = 48
 
 
@@ -52,6 +54,8 @@ class Ring:
     """The closed path to draw in place of the ellipse, which still positions the label."""
     label_color: Color | None = None
     """The color of the label, if it differs from that of the line."""
+    spur_px: Point | None = None
+    """The spur of the fruitlet's cluster, to which a thin line leads."""
 
     @property
     def shown_color(self) -> Color:
@@ -205,6 +209,12 @@ def draw_rings(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float
         elif ring.is_minor:
             width_px *= MINOR_SCALE
         center = crop.to_picture(ring.outline.center_px)
+        if ring.spur_px is not None:
+            stalk = np.subtract(crop.to_picture(ring.spur_px), center)
+            radius = ring.outline.major_px / 2 / crop.scale
+            if (length := np.linalg.norm(stalk)) > radius:
+                ends = [center + stalk * radius / length, center + stalk]
+                canvas.draw_lines([ends], ring.shown_color, STALK_SCALE * line_px)
         spokes = np.array([crop.to_picture(point_px) for point_px in ring.trace()]) - center
         # The line lies just outside the fruit, so that it does not hide the edge.
         spokes *= 1 + width_px / np.linalg.norm(spokes, axis=1, keepdims=True).clip(1e-6)

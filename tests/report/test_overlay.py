@@ -20,6 +20,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.fruitlet_lists import ListedFruitlet
+from fieldcam.types.results import SpurVote
 
 NOTE = "Trained on rendered fruit."
 ZOOM = 2.25
@@ -52,6 +53,17 @@ def test_target_outlines_are_drawn_and_the_rest_is_dimmed() -> None:
     assert close_to(ring, TARGET) > 40
     assert image[200, 1300].max() < 70
     assert overlay(make_analysis_result())[200, 1300].max() == 90
+
+
+def test_line_leads_from_each_of_the_targets_fruitlets_to_the_spur() -> None:
+    spur_px = (320.0, 330.0)
+    neighbor = made_fruitlet(9, (480.0, 220.0), in_target=False, cluster=1)
+    voted = [replace(fruitlet, spur=SpurVote(spur_px, 5.0)) for fruitlet in CLUSTER[1:]]
+    image = overlay(make_analysis_result([CLUSTER[0], *voted, neighbor]))
+    for fruitlet in *CLUSTER, neighbor:
+        x, y = np.rint(np.add(fruitlet.center_px, spur_px) / 2 * ZOOM).astype(int)
+        around = image[y - 4 : y + 5, x - 4 : x + 5]
+        assert (close_to(around, TARGET, tolerance=60) > 0) == fruitlet.in_target
 
 
 @pytest.mark.integration

@@ -33,6 +33,7 @@ from fieldcam.types import Detection, DetectionRef, Ellipse, ImageU8, PixelForma
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
+from fieldcam.types.results import locate_spur_px
 from fieldcam.ui.views.band import FILLS, Tone
 from fieldcam.workflows.walk.messages import Previewed
 
@@ -253,10 +254,12 @@ def mark_list(
 ) -> Iterator[Ring]:
     """Yield the rings of a check, each of which stands for a tap on its center.
 
-    A listed fruitlet has a numbered ring, which is thin if only other views show it. Other fruit
-    has a gray one. `chosen` is a number, or the detection of a gray ring.
+    A listed fruitlet has a line to the spur and a numbered ring, which is thin if only other views
+    show it. Other fruit has a gray ring. `chosen` is a number, or the detection of such a ring.
     """
     detections = {DetectionRef(shown.id, fruitlet.id): fruitlet for fruitlet in shown.target}
+    listed_refs = (ref for row in listed.fruitlets for ref in row.refs)
+    spur_px = locate_spur_px(detections[ref] for ref in listed_refs if ref in detections)
     for row in listed.fruitlets:
         seen = [detections[ref].get_outline() for ref in row.refs if ref in detections]
         outline = seen[0] if seen else dict(row.expected).get(shown.id)
@@ -269,6 +272,7 @@ def mark_list(
                 is_dashed=row.diameter_mm is None,
                 is_chosen=row.number == chosen,
                 is_minor=not seen,
+                spur_px=spur_px,
             )
     if listed.is_confirmed:
         return

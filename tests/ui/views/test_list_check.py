@@ -116,6 +116,16 @@ def open_with_circle(visit: OpenVisit, sphere: Sphere) -> Checker:
     return check
 
 
+def test_only_listed_rings_have_a_line_to_the_spur(made: StoredWalk) -> None:
+    own = [replace(sphere, spur_mm=np.array([10.0, 35.0, 0.0])) for sphere in ring()]
+    check = open_check(scan(made, 0, [*own, *NEIGHBORS], [0]))
+    rings = check.view.sketch.marks.rings
+    assert len(rings) > len(own)
+    for mark in rings:
+        expected_px = pytest.approx((759, 677), abs=1) if mark.text.isdecimal() else None
+        assert mark.spur_px == expected_px
+
+
 def test_picture_is_the_fullest_view_and_changes_only_on_request(made: StoredWalk) -> None:
     scan(made, 0, ring()[:3], [0])
     scan(made, 0, [*ring(), STRAGGLER], [35])
