@@ -16,9 +16,12 @@ from fieldcam._util.systemd import (
     install_units,
     load_unit_files,
 )
-from fieldcam.errors import ExitCode
+from fieldcam.errors import ExitCode, StorageError
 from fieldcam.ui.cli import main
+from fieldcam.ui.cli.checks import Health
 from fieldcam.ui.cli.commands import build_commands
+from fieldcam.ui.cli.doctor import run_checks
+from fieldcam.ui.cli.systemd import _check_permissions
 
 Capture = pytest.CaptureFixture[str]
 MAX_EXPOSURE = 1.6
@@ -134,3 +137,10 @@ def test_older_version_is_updated(tmp_path: Path) -> None:
     target.write_text(UnitFile(place, "[Timer]\nOnCalendar=daily\n").checksummed)
     assert dict(install_units(tmp_path, INSTALLED))[target] == FileOutcome.WRITTEN
     assert "0/15" in target.read_text()
+
+
+def test_folder_that_cannot_be_looked_up_is_a_storage_error(tmp_path: Path) -> None:
+    with pytest.raises(StorageError):
+        _check_permissions(tmp_path / ("x" * 300), "install", Path("fieldcam"))
+    checks = run_checks(tmp_path / ("x" * 300))
+    assert next(check for check in checks if check.name == "disk").health is Health.BAD

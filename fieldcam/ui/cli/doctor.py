@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING
 from uuid import uuid4
 
 from fieldcam._util import system
-from fieldcam._util.atomic import write_durably
+from fieldcam._util.atomic import to_storage_error, write_durably
 from fieldcam._util.command_line import Json
 from fieldcam._util.cores import count_walk_threads
 from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam._util.paths import find_existing_ancestor
 from fieldcam._util.text import format_count, sanitize
 from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, UsbLibraryError
@@ -139,8 +140,10 @@ def check_data_folder(data: Path) -> Check:
 
 def _check_free_space(data: Path) -> Check:
     """Report the free disk space for the data folder, with a warning if it is low."""
-    existing = next(folder for folder in (data, *data.parents) if folder.exists())
-    free_gb = shutil.disk_usage(existing).free / 1e9
+    try:
+        free_gb = shutil.disk_usage(find_existing_ancestor(data)).free / 1e9
+    except OSError as error:
+        raise to_storage_error(data, error) from error
     health = Health.GOOD if free_gb >= MIN_FREE_GB else Health.WARNING
     return Check("disk", health, f"{free_gb:.1f} GB free")
 

@@ -14,7 +14,9 @@ from typing import Annotated
 from cyclopts import Parameter
 
 from fieldcam._util import system
+from fieldcam._util.atomic import to_storage_error
 from fieldcam._util.command_line import create_group
+from fieldcam._util.paths import find_existing_ancestor
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.systemd import (
     RULES,
@@ -131,7 +133,10 @@ def _get_program() -> Path:
 def _check_permissions(root: Path, action: str, program: Path) -> None:
     """Raise StorageError unless the system folders are writable."""
     for folder in (root / UNITS, root / RULES):
-        existing = next(path for path in (folder, *folder.parents) if path.exists())
+        try:
+            existing = find_existing_ancestor(folder)
+        except OSError as error:
+            raise to_storage_error(folder, error) from error
         if not os.access(existing, os.W_OK):
             raise StorageError(
                 f"Writing to {existing} requires root.",
