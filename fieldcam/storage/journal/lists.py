@@ -188,8 +188,7 @@ def _build_sheet(
 ) -> ScanInput:
     """Return the tracker's input for a scan's caliper sheet."""
     entries = []
-    is_check = scan.is_calipered and not scan.has_own_sheet
-    lines = {} if is_check else scan.entries
+    lines = {} if scan.has_check_sheet else scan.entries
     for line in lines.values():
         earlier = _follow_pixels(line.earlier, cluster, views, earlier_scans)
         if isinstance(line, events.Calipered):

@@ -489,10 +489,15 @@ class Scan:
         return False
 
     @property
+    def has_check_sheet(self) -> bool:
+        """Whether its finished sheet is only a check of the camera, whose sizes never count."""
+        last = self.facts.last(events.CalipersFinished)
+        return self.is_calipered and last is not None and last.is_check
+
+    @property
     def has_own_sheet(self) -> bool:
         """Whether its finished sheet is more than a check, and so counts unless its photos do."""
-        last = self.facts.last(events.CalipersFinished)
-        return self.is_calipered and last is not None and not last.is_check
+        return self.is_calipered and not self.has_check_sheet
 
     @property
     def caliper_sheet(self) -> dict[int, Sighting]:
