@@ -1,4 +1,4 @@
-"""Render the windows of the simulated orchard on which both networks are trained."""
+"""Render the windows of the simulated orchard for the segmentation and stereo networks."""
 
 import os
 from collections.abc import Callable, Iterator

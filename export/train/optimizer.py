@@ -1,4 +1,4 @@
-"""The optimizer and weight-averaging utilities shared by both networks."""
+"""The optimizer and weight-averaging utilities shared by the networks."""
 
 import math
 

@@ -53,7 +53,7 @@ class VisionBackend:
         """The pair that is about to be analyzed, and the one after it."""
 
     def warm_up(self) -> None:
-        """Load both networks by analyzing a small blank pair."""
+        """Load the large networks by analyzing a small blank pair."""
         gray = np.full(
             (_WARM_UP_CALIBRATION.height_px, _WARM_UP_CALIBRATION.width_px, 3), 90, np.uint8
         )
