@@ -172,8 +172,10 @@ def is_disparity_confirmed(pair: StereoPair, window: DisparityWindow) -> bool:
     corners = cv2.goodFeaturesToTrack(
         left[region.slices], MAX_CORNERS, 0.01, CORNER_PX, mask=is_known, blockSize=7
     )
+    if corners is None:
+        return False
     confirmed = 0
-    for column, row in [] if corners is None else corners.reshape(-1, 2).astype(int).tolist():
+    for column, row in corners.reshape(-1, 2).astype(int).tolist():
         spot = region.x0 + column, region.y0 + row
         guess = spot[0] - round(window.disparity_px[row, column]), spot[1]
         found = _find_best_match(left, right, spot, guess, CORNER_PX, (FINE_REACH_PX,) * 2)

@@ -34,7 +34,7 @@ def add_spur_votes(
         return ()
     crops = []
     for fruitlet, scale in zip(fruitlets, px_per_mm, strict=True):
-        side_px = round(CROP_MM * scale)
+        side_px = max(round(CROP_MM * scale), 1)  # A wrong depth can be any distance.
         square = cv2.getRectSubPix(image, (side_px, side_px), fruitlet.center_px)
         crop = cv2.resize(square, (CROP_PX, CROP_PX), interpolation=cv2.INTER_AREA)
         crops.append(to_network_input(np.asarray(crop, np.uint8)))

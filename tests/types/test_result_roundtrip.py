@@ -291,7 +291,7 @@ def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: 
 
 
 @pytest.mark.parametrize(
-    "name", [f.name for f in fields(Detection) if f.name not in ("sd_mm", "appearance", "link")]
+    "name", [f.name for f in fields(Detection) if f.name not in ("sd_mm", "appearance", "spur")]
 )
 def test_missing_key_is_rejected(name: str) -> None:
     document = document_of(make_sample_result())

@@ -47,7 +47,17 @@ NEAR = [
     Fruit((44.0, 20.0, 450.0), 10.0),
 ]
 FAR = [Fruit((-75.0, -60.0, 470.0), 9.0), Fruit((-66.0, -50.0, 480.0), 10.0)]
-STAGES = {"tags", "segmentation", "stereo", "clouds", "clustering", "sizing", "judge", "total"}
+STAGES = {
+    "tags",
+    "segmentation",
+    "stereo",
+    "clouds",
+    "clustering",
+    "sizing",
+    "spurs",
+    "judge",
+    "total",
+}
 
 
 @dataclass

@@ -78,6 +78,10 @@ def test_ball_has_no_spur_even_at_the_border(at_px: tuple[int, int]) -> None:
     assert vote(image, at_px).sd_px > MAX_VOTE_SD_MM * PX_PER_MM
 
 
+def test_detection_with_an_absurd_range_gets_a_finite_vote() -> None:
+    assert math.isfinite(vote(load_sample_pair().left, (700, 500), px_per_mm=1e-4).sd_px)
+
+
 def test_shown_spur_ignores_a_stray_vote_and_unsure_ones() -> None:
     def locate(*votes: SpurVote) -> PointPx | None:
         return locate_spur_px(replace(make_fruitlet((500, 400)), spur=vote) for vote in votes)
