@@ -98,7 +98,8 @@ def analyze(views: Sequence[OutlinedView], loop: Sequence[ImageU8] = ()) -> Pass
     pipeline = Pipeline.from_models(find_models(None))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(analysis, "outline_views", lambda *_: list(views))
-        return analysis.analyze_pass(pipeline, SavedPass(8, ()), [], loop, Settings())
+        images = [np.zeros((8, 8, 3), np.uint8)] * len(views)
+        return analysis.analyze_pass(pipeline, SavedPass(8, ()), images, loop, Settings())
 
 
 def project_balls(angle: float, centers_mm: F64) -> F64:

@@ -69,8 +69,8 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     assert {(e.taken.exposure.simulated, e.taken.left.name[-4:]) for e in captures} == {
         (True, ".jpg")
     }
-    # Two views from the far sides fail the check of the stereo pair, and two are the false start.
-    assert actions == {Action.ACCEPT: 4 * PASS_VIEWS - 2, Action.RETAKE: 4}
+    # Only the two views of the false start are retaken.
+    assert actions == {Action.ACCEPT: 4 * PASS_VIEWS, Action.RETAKE: 2}
 
 
 @pytest.mark.integration
