@@ -200,14 +200,19 @@ class Reconstruction:
 
     @cached_property
     def stalks(self) -> dict[Landmark, Stalk]:
-        """The stalk of each landmark in the reconstruction's frame."""
+        """The stalk of each landmark in the reconstruction's frame.
+
+        A landmark with only a few faint detections has none. It is often a sepal or a misplaced
+        copy of a fruitlet, whose stalk would meet the others just as well.
+        """
         poses = dict(self.poses)
-        return {
-            landmark: combine_stalks(
-                seen.stalk.rotate(poses[seen.view].rotation.T) for seen in landmark.observations
+        stalks = {}
+        for landmark in self.landmarks:
+            observations = landmark.observations if landmark.support >= 1 else ()
+            stalks[landmark] = combine_stalks(
+                seen.stalk.rotate(poses[seen.view].rotation.T) for seen in observations
             )
-            for landmark in self.landmarks
-        }
+        return stalks
 
     @property
     def candidates(self) -> list[Landmark]:
