@@ -219,7 +219,7 @@ class Pipeline:
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 other_family, pair.other_camera,
                 pair.has_flash, pair.is_one_frame, pair.was_rectified,
-                right_tag.result() is None and is_disparity_confirmed(pair, window),
+                is_disparity_confirmed(pair, window),
             )  # fmt: skip
             unsure_px = find_uncertain_spots(evidence)
             verdict = judge(evidence)

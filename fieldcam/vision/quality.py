@@ -52,10 +52,11 @@ MIN_SCORE, MIN_FINE_SCORE = 0.75, 0.8
 MIN_PARALLAX_MATCHES = 8
 PARALLAX_GAIN = 0.6
 """Camera motion must explain the row offsets this much better than a rotated camera does."""
-CORNER_PX, MAX_CORNERS, MIN_CONFIRMED = 11, 60, 9
-"""In renders, half of the corners confirm a good pair, and at most 6 one whose rows are shifted."""
-CONFIRMED_PX = (2.5, 1.0)
-"""How far a corner may be from its expected column and row."""
+CORNER_PX, MAX_CORNERS = 11, 60
+CORNER_COLUMNS_PX, CORNER_ROWS_PX = 2.5, 1.0
+"""How far a corner may be from its expected column to be found, and from its row to be aligned."""
+MIN_ALIGNED_CORNERS, MIN_ALIGNED_CORNER_FRACTION = 9, 0.6
+"""A rolled or zoomed camera leaves a band of aligned corners, but not most of those found."""
 PROFILE_FRACTION = 0.11
 """A fraction of the tag's shortest side. The black border and white margin are each about 1/8."""
 STEP_PX = 0.25
@@ -160,7 +161,7 @@ def match_patches(
 
 
 def is_disparity_confirmed(pair: StereoPair, window: DisparityWindow) -> bool:
-    """Return whether many corners of the left image are where a disparity map puts them.
+    """Return whether most corners of the left image are where a disparity map puts them.
 
     Close up, leaves look so different to the two cameras that a patch large enough for a blind
     search seldom matches. With the disparity as a guide, a small one will do. Edges would not,
@@ -174,14 +175,15 @@ def is_disparity_confirmed(pair: StereoPair, window: DisparityWindow) -> bool:
     )
     if corners is None:
         return False
-    confirmed = 0
+    is_aligned = []
     for column, row in corners.reshape(-1, 2).astype(int).tolist():
         spot = region.x0 + column, region.y0 + row
-        guess = spot[0] - round(window.disparity_px[row, column]), spot[1]
-        found = _find_best_match(left, right, spot, guess, CORNER_PX, (FINE_REACH_PX,) * 2)
-        if found is not None and found[2] >= MIN_FINE_SCORE:
-            confirmed += bool((np.abs(np.subtract(found[:2], guess)) < CONFIRMED_PX).all())
-    return confirmed >= MIN_CONFIRMED
+        x, y = spot[0] - round(window.disparity_px[row, column]), spot[1]
+        found = _find_best_match(left, right, spot, (x, y), CORNER_PX, (FINE_REACH_PX,) * 2)
+        if found and found[2] >= MIN_FINE_SCORE and abs(found[0] - x) < CORNER_COLUMNS_PX:
+            is_aligned.append(abs(found[1] - y) < CORNER_ROWS_PX)
+    needed = max(MIN_ALIGNED_CORNERS, MIN_ALIGNED_CORNER_FRACTION * len(is_aligned))
+    return sum(is_aligned) >= needed
 
 
 def _find_features(small: ImageU8, region: Region, most: int) -> list[tuple[int, int]]:
@@ -312,7 +314,7 @@ class PhotoEvidence:
     was_rectified: bool = False
     """These three are as in `StereoPair`."""
     is_disparity_confirmed: bool = False
-    """The result of that function, which is needed only if an image lacks the tag."""
+    """The result of the function of that name."""
 
     @property
     def tag_size_error(self) -> float | None:

@@ -284,7 +284,8 @@ def _explain_mismatch(evidence: PhotoEvidence) -> str:
 
 def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Finding | None:
     """Check for calibration drift or mismatched images, from the tag in both."""
-    rows_px = row_disagreement_px(match)
+    # A leaf or a shadow on the tag's border moves its corners, although the scene is aligned.
+    rows_px = 0.0 if evidence.is_disparity_confirmed else row_disagreement_px(match)
     size_error = compute_shared_size_error(match, evidence.calibration, evidence.tag_size_mm)
     excess_size_error = compute_excess_size_error(size_error)
     is_resized = size_error is None or abs(remove_size_bias(size_error)) > MOVED_SIZE

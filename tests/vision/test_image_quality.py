@@ -184,18 +184,30 @@ def test_patches_are_sought_again_if_a_leaf_fills_the_region() -> None:
     assert matches.matched_fraction > 0.4 and matches.rows_px == pytest.approx(0, abs=0.5)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
-    ("rows_px", "columns_px", "is_good"),
-    [(0, 0, True), (-3, 0, False), (12, 0, False), (0, 300, False)],
+    ("shift_px", "roll_deg", "zoom"),
+    [
+        ((0, 0), 0, 1),
+        ((0, -3), 0, 1),
+        ((0, 12), 0, 1),
+        ((300, 0), 0, 1),
+        ((0, 0), 2, 1),
+        ((0, 0), 0, 1.03),
+    ],
 )
 def test_pair_whose_patches_do_not_match_keeps_its_sizes_if_its_disparity_fits(
-    rows_px: int, columns_px: int, is_good: bool, monkeypatch: pytest.MonkeyPatch
+    shift_px: tuple[int, int], roll_deg: float, zoom: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    is_good = (shift_px, roll_deg, zoom) == ((0, 0), 0, 1)
     unmatched = PatchMatches(96, np.zeros((0, 2)))
     monkeypatch.setattr("fieldcam.vision.quality.match_patches", lambda *_: unmatched)
     monkeypatch.setattr("fieldcam.vision.pipeline.find_in_right", lambda *_: None)
     pair = load_sample_pair()
-    pair = replace(pair, right=np.roll(pair.right, (rows_px, columns_px), axis=(0, 1)))
+    matrix = cv2.getRotationMatrix2D((500, 500), roll_deg, zoom)
+    matrix[:, 2] += shift_px
+    right = cv2.warpAffine(pair.right, matrix, pair.size_px, borderMode=cv2.BORDER_REPLICATE)
+    pair = replace(pair, right=np.asarray(right, np.uint8))
     result = Pipeline.from_models(find_models()).analyze(pair, SAMPLE_CAMERA)
     codes = {reason.code for reason in result.verdict.reasons}
     assert (ReasonCode.MISPAIRED not in codes) == is_good

@@ -291,12 +291,11 @@ def test_one_misplaced_corner_does_not_indicate_drift(error_px: float) -> None:
     assert misplace(GAMMA_BIAS + 0.04) == {"calibration_drift"}
 
 
-def test_leaf_on_the_tags_border_does_not_indicate_drift() -> None:
-    def misplace(rows_px: float) -> set[str]:
-        tag = in_right(make_tag(), rows_px)
-        errors_px = (2.7, 2.6, 0.1, 0.0) if rows_px else (2.7, 2.6, 0.1, -9.9)
-        corners_px = np.add(tag.corners_px, np.outer(errors_px, (0, 1))).tolist()
-        return codes(evidence(right_tag=replace(tag, corners_px=tuple(map(tuple, corners_px)))))
-
-    assert misplace(0.0) == set()
-    assert misplace(1.5) == {"calibration_drift"}
+@pytest.mark.parametrize("rows_px", [(2.7, 2.6, 0.1, -9.9), (-3.9, 3.9, 3.9, -3.9)])
+def test_tags_rows_indicate_drift_unless_the_scene_is_aligned(rows_px: tuple[float, ...]) -> None:
+    """These offsets are from a leaf on the tag's border, and from a rolled camera."""
+    tag = in_right(make_tag())
+    corners_px = np.add(tag.corners_px, np.outer(rows_px, (0, 1))).tolist()
+    moved = evidence(right_tag=replace(tag, corners_px=tuple(map(tuple, corners_px))))
+    assert codes(moved) == {"calibration_drift"}
+    assert codes(replace(moved, is_disparity_confirmed=True)) == set()

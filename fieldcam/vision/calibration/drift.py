@@ -89,13 +89,9 @@ def compute_excess_size_error(size_error: float | None) -> float:
 
 
 def row_disagreement_px(match: TagMatch) -> float:
-    """Return the vertical offset between the two images that all of the tag's corners share.
-
-    A leaf or a shadow on the tag's border moves some corners by several pixels, but not all alike.
-    """
+    """Return the median vertical offset of the tag's corners between the two images."""
     left, right = _corners(match)
-    offsets_px = (left - right)[:, 1]
-    return abs(float(np.clip(0, offsets_px.min(), offsets_px.max())))
+    return float(np.median(np.abs(left - right)[:, 1]))
 
 
 def _corners(match: TagMatch) -> Corners:
