@@ -55,7 +55,7 @@ class Ring:
     label_color: Color | None = None
     """The color of the label, if it differs from that of the line."""
     spur_px: Point | None = None
-    """The spur of the fruitlet's cluster, to which a thin line leads."""
+    """The end of a thin line: where its stalk leads or, if that is hidden, where the others do."""
 
     @property
     def shown_color(self) -> Color:

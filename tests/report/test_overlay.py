@@ -66,6 +66,14 @@ def test_line_leads_from_each_of_the_targets_fruitlets_to_the_spur() -> None:
         assert (close_to(around, TARGET, tolerance=60) > 0) == fruitlet.in_target
 
 
+def test_line_of_a_neighbors_fruit_leads_to_its_own_spur() -> None:
+    spurs_px = [(200.0, 300.0), *[(320.0, 330.0)] * 3]
+    voted = [replace(f, spur=SpurVote(at, 5.0)) for f, at in zip(CLUSTER, spurs_px, strict=True)]
+    image = overlay(make_analysis_result(voted))
+    x, y = np.rint(np.add(CLUSTER[0].center_px, spurs_px[0]) / 2 * ZOOM).astype(int)
+    assert close_to(image[y - 4 : y + 5, x - 4 : x + 5], TARGET, tolerance=60) > 0
+
+
 @pytest.mark.integration
 def test_possibly_unmeasured_fruit_is_circled() -> None:
     plain = make_analysis_result(CLUSTER)

@@ -261,8 +261,8 @@ def mark_list(
     listed_refs = (ref for row in listed.fruitlets for ref in row.refs)
     spur_px = locate_spur_px(detections[ref] for ref in listed_refs if ref in detections)
     for row in listed.fruitlets:
-        seen = [detections[ref].get_outline() for ref in row.refs if ref in detections]
-        outline = seen[0] if seen else dict(row.expected).get(shown.id)
+        seen = [detections[ref] for ref in row.refs if ref in detections]
+        outline = seen[0].get_outline() if seen else dict(row.expected).get(shown.id)
         if row.refs and outline is not None:
             yield Ring(
                 outline,
@@ -272,7 +272,7 @@ def mark_list(
                 is_dashed=row.diameter_mm is None,
                 is_chosen=row.number == chosen,
                 is_minor=not seen,
-                spur_px=spur_px,
+                spur_px=locate_spur_px(seen) or spur_px,
             )
     if listed.is_confirmed:
         return
