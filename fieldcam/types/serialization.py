@@ -198,15 +198,18 @@ class _Kind(msgspec.Struct):
     """Only a pass has these."""
 
 
-def check_arrays(detection: Detection) -> None:
-    """Raise ValueError unless a parsed detection's arrays are a mask and a point cloud."""
+def check_detection(detection: Detection) -> None:
+    """Raise ValueError unless a parsed detection has a mask, a point cloud and a possible vote."""
     if detection.mask.window.dtype != np.bool_ or detection.cloud_mm.shape[1] != 3:
         raise ValueError("an array is of the wrong kind")
+    vote = detection.spur
+    if vote and not (vote.sd_px > 0 and math.hypot(*vote.at_px) < MAX_PIXELS):
+        raise ValueError("the vote for a spur is impossible")
 
 
 def _check_shapes(result: AnalysisResult) -> None:
     for detection in result.fruitlets:
-        check_arrays(detection)
+        check_detection(detection)
     if (window := result.window) and window.disparity_px.shape != (
         window.region.height,
         window.region.width,

@@ -319,3 +319,11 @@ def test_disparity_is_stored_compactly_to_a_hundredth_pixel() -> None:
     assert np.array_equal(np.isnan(found), np.isnan(disparity))
     assert np.nanmax(np.abs(found - disparity)) <= 0.01
     assert len(str(packed["steps"])) < disparity.size
+
+
+@pytest.mark.parametrize(("at_px", "sd_px"), [([5, 5], 0), ([1e300, 5], 2)])
+def test_impossible_vote_is_rejected(at_px: list[float], sd_px: float) -> None:
+    document = document_of(make_sample_result())
+    document["fruitlets"][0]["spur"] = {"at_px": at_px, "sd_px": sd_px}
+    with pytest.raises(InvalidResultError):
+        read_document(document)

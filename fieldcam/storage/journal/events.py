@@ -25,7 +25,7 @@ from fieldcam.types import Answer, Detection, Exposure, PixelFormat, Setting, St
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.checked_lists import CheckedList, Id, Number, Pixels
 from fieldcam.types.results import HARMLESS_FLAWS
-from fieldcam.types.serialization import check_arrays
+from fieldcam.types.serialization import check_detection
 from fieldcam.types.warps import PixelWarp
 
 YEARS = range(1900, 3000)
@@ -764,7 +764,7 @@ def check_year(day: date) -> None:
 
 def _check_detection(detection: Detection) -> None:
     """Raise ValueError if a stored detection has invalid arrays or an impossible diameter."""
-    check_arrays(detection)
+    check_detection(detection)
     if detection.diameter_mm and not 0 < detection.diameter_mm <= 10_000:
         raise ValueError("the diameter is impossible")
 
