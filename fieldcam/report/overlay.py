@@ -27,6 +27,7 @@ from fieldcam.report.photos import (
     Ring,
     draw_labels,
     draw_rings,
+    draw_stalks,
     list_extremes,
     place_labels,
 )
@@ -118,6 +119,7 @@ def draw_overlay(
             canvas.fill_polygon(
                 [crop.to_picture(point_px) for point_px in contour], ring.color, 0.25
             )
+    draw_stalks(canvas, rings, crop, 3 * unit)
     draw_rings(canvas, [ring for ring in rings if ring.is_dashed], crop, 2 * unit)
     draw_rings(canvas, [ring for ring in rings if not ring.is_dashed], crop, 3 * unit)
 

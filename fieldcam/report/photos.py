@@ -30,8 +30,6 @@ MIN_PX = 130.0
 """The smallest crop's shorter side, which shows one fruitlet with its surroundings."""
 MINOR_SCALE = 0.65
 """The size of a minor ring's line and label, relative to the others."""
-STALK_SCALE = 0.5
-"""The width of the line to the spur, which must not hide the stalk, relative to that of a ring."""
 RING_POINTS = 48
 
 
@@ -200,6 +198,18 @@ def list_extremes(rings: Iterable[Ring]) -> list[Point]:
     return corners
 
 
+def draw_stalks(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float) -> None:
+    """Draw a line from each ring's edge to its spur, half as wide as the ring's own `line_px`."""
+    for ring in rings:
+        center = crop.to_picture(ring.outline.center_px)
+        stalk = np.subtract(crop.to_picture(ring.spur_px or ring.outline.center_px), center)
+        radius = ring.outline.major_px / 2 / crop.scale
+        if (length := np.linalg.norm(stalk)) > radius:
+            ends = [center + stalk * radius / length, center + stalk]
+            canvas.draw_lines([ends], CASING, 1.2 * line_px, alpha=0.6)
+            canvas.draw_lines([ends], ring.shown_color, line_px / 2)
+
+
 def draw_rings(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float) -> None:
     """Draw the rings' lines on a picture of the crop."""
     for ring in rings:
@@ -209,12 +219,6 @@ def draw_rings(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float
         elif ring.is_minor:
             width_px *= MINOR_SCALE
         center = crop.to_picture(ring.outline.center_px)
-        if ring.spur_px is not None:
-            stalk = np.subtract(crop.to_picture(ring.spur_px), center)
-            radius = ring.outline.major_px / 2 / crop.scale
-            if (length := np.linalg.norm(stalk)) > radius:
-                ends = [center + stalk * radius / length, center + stalk]
-                canvas.draw_lines([ends], ring.shown_color, STALK_SCALE * line_px)
         spokes = np.array([crop.to_picture(point_px) for point_px in ring.trace()]) - center
         # The line lies just outside the fruit, so that it does not hide the edge.
         spokes *= 1 + width_px / np.linalg.norm(spokes, axis=1, keepdims=True).clip(1e-6)

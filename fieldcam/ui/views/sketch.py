@@ -23,6 +23,7 @@ from fieldcam.report.photos import (
     Ring,
     draw_labels,
     draw_rings,
+    draw_stalks,
     list_extremes,
     place_labels,
 )
@@ -206,6 +207,7 @@ def draw_sketch(sketch: Sketch, size: Size, line_px: float) -> tuple[ImageU8, Cr
     rings = sketch.marks.rings
     canvas = Canvas(image)
     sketch.marks.draw_frame(canvas, line_px / 9)
+    draw_stalks(canvas, rings, crop, line_px / 9)
     draw_rings(canvas, rings, crop, line_px / 9)
     sketch.marks.draw_pointer(canvas, crop, line_px / 9)
     placed = place_labels(rings, crop, size, 1.24 * line_px)

@@ -21,7 +21,16 @@ from textual.widget import Widget
 
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import INK, Canvas, Point, Rect, Size
-from fieldcam.report.photos import Crop, Patch, Placed, Ring, draw_rings, find_placed, list_extremes
+from fieldcam.report.photos import (
+    Crop,
+    Patch,
+    Placed,
+    Ring,
+    draw_rings,
+    draw_stalks,
+    find_placed,
+    list_extremes,
+)
 from fieldcam.types import EntryId, ImageU8
 from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.base_app import BaseApp
@@ -286,6 +295,7 @@ class MosaicPicture(Picture):
         """Render the photo at two pixels per cell, and write its labels as text."""
         image, crop = sketch.render((cells[0], 2 * cells[1]))
         canvas = Canvas(image)
+        draw_stalks(canvas, sketch.marks.rings, crop, 1.0)
         draw_rings(canvas, (ring for ring in sketch.marks.rings if not ring.text), crop, 1.0)
         sketch.marks.draw_pointer(canvas, crop, 1.0)
         mosaic = self._convert(canvas.to_array())
