@@ -170,12 +170,12 @@ def is_disparity_confirmed(pair: StereoPair, window: DisparityWindow) -> bool:
     left, right = as_gray(pair.left), as_gray(pair.right)
     region = window.region
     is_known = np.isfinite(window.disparity_px).astype(np.uint8)
-    corners = cv2.goodFeaturesToTrack(
+    corners: cv2.typing.MatLike | None = cv2.goodFeaturesToTrack(
         left[region.slices], MAX_CORNERS, 0.01, CORNER_PX, mask=is_known, blockSize=7
     )
     if corners is None:
         return False
-    is_aligned = []
+    is_aligned: list[bool] = []
     for column, row in corners.reshape(-1, 2).astype(int).tolist():
         spot = region.x0 + column, region.y0 + row
         x, y = spot[0] - round(window.disparity_px[row, column]), spot[1]
