@@ -3,6 +3,7 @@
 from contextlib import closing
 from itertools import count
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from support import genicam
@@ -80,7 +81,8 @@ def test_other_vendors_signals_drive_the_flash_and_the_sync_line(name: str) -> N
 
 
 def test_timeout_is_not_blamed_on_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node_map, "TIMEOUT_S", 0.0)
+    evaluator = Mock(**{"request.side_effect": TimeoutError})
+    monkeypatch.setattr(node_map, "start_evaluator", lambda: evaluator)
     with pytest.raises(CameraUnresponsiveError):
         open_nodes("")
 
