@@ -201,8 +201,10 @@ def list_extremes(rings: Iterable[Ring]) -> list[Point]:
 def draw_stalks(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float) -> None:
     """Draw a line from each ring's edge to its spur, half as wide as the ring's own `line_px`."""
     for ring in rings:
+        if ring.spur_px is None:
+            continue
         center = crop.to_picture(ring.outline.center_px)
-        stalk = np.subtract(crop.to_picture(ring.spur_px or ring.outline.center_px), center)
+        stalk = np.subtract(crop.to_picture(ring.spur_px), center)
         radius = ring.outline.major_px / 2 / crop.scale
         if (length := np.linalg.norm(stalk)) > radius:
             ends = [center + stalk * radius / length, center + stalk]
