@@ -123,12 +123,12 @@ class ClusterWalk:
         """
         if not self.is_done:
             self.run()
-        results = (view.result for scan in self.load_cluster().scans for view in scan.views)
-        if all(_is_current(result) for result in results):
+        stored_scans = self.load_cluster().scans
+        if all(_is_current(view.result) for scan in stored_scans for view in scan.views):
             return
         pipeline = load_pipeline()
         scans: list[ScanInput] = []
-        for stored in self.load_cluster().scans:
+        for stored in stored_scans:
             scan = replace(stored, views=())
             for view in stored.views:
                 old = view.result
