@@ -31,7 +31,7 @@ REACH_MM = 70.0
 MIN_VISIBLE_FRACTION = 0.25
 MAX_YAW_DEG = 55.0
 ANGLE_SDS_DEG = (25.0, 10.0)
-"""Of the camera's pitch and roll. Training also turns the crops by any angle."""
+"""The standard deviations of the camera's pitch and roll."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

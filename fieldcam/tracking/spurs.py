@@ -1,7 +1,7 @@
 """A fruitlet's stalk in 3D, from the votes for its spur in several views.
 
-A vote gives the two directions across its line of sight, and a useless one gives none. A stalk's
-uncertainty is therefore held as a precision, the inverse of a covariance, which may be zero.
+One view does not constrain the spur along its line of sight. A stalk's uncertainty is therefore
+held as a precision matrix (an inverse covariance), which may be singular.
 """
 
 from collections.abc import Iterable
@@ -24,7 +24,7 @@ ITERATIONS = 4
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Stalk:
-    """The way from a fruit's center to its spur."""
+    """The vector from a fruit's center to its spur, with its uncertainty."""
 
     offset_mm: F64
     """(3,)"""

@@ -40,7 +40,7 @@ TYPICAL_DIAMETER_MM = 8.0
 MAX_OUTLINE_BOXES = 1.5
 """The longest plausible outline of a fruit without a size, relative to its box."""
 MIN_STALK_SDS = 4.0
-"""A vote for a spur is shown only if it is this many of its errors away from the fruit."""
+"""A vote for a spur is shown only if it is this many standard deviations from the fruit."""
 TAP_RADIUS = 1.1
 """A tap means a ring if it is within this many of its radii."""
 

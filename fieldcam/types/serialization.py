@@ -199,7 +199,7 @@ class _Kind(msgspec.Struct):
 
 
 def check_detection(detection: Detection) -> None:
-    """Raise ValueError unless a parsed detection has a mask, a point cloud and a possible vote."""
+    """Raise ValueError if a parsed detection's mask, point cloud or spur vote is invalid."""
     if detection.mask.window.dtype != np.bool_ or detection.cloud_mm.shape[1] != 3:
         raise ValueError("an array is of the wrong kind")
     vote = detection.spur

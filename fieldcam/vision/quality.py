@@ -314,7 +314,7 @@ class PhotoEvidence:
     was_rectified: bool = False
     """These three are as in `StereoPair`."""
     is_disparity_confirmed: bool = False
-    """The result of the function of that name."""
+    """Whether the right image shows the left one's corners where the disparity map predicts."""
 
     @property
     def tag_size_error(self) -> float | None:
