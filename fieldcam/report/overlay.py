@@ -172,9 +172,6 @@ def _make_ring(fruitlet: Detection, result: AnalysisResult, is_numbered: bool) -
         fruitlet.flags
     )
     number = f"{fruitlet.id}: " if is_numbered and fruitlet.in_target else ""
-    spur_px = None
-    if fruitlet.in_target:
-        spur_px = locate_spur_px([fruitlet]) or locate_spur_px(result.target)
     return Ring(
         fruitlet.get_outline(),
         number + _label(fruitlet),
@@ -183,7 +180,7 @@ def _make_ring(fruitlet: Detection, result: AnalysisResult, is_numbered: bool) -
         is_minor=not fruitlet.in_target,
         contour=() if fits else _trace_mask(fruitlet),
         label_color=MUTED if fruitlet.in_target and fruitlet.diameter_mm is None else None,
-        spur_px=spur_px,
+        spur_px=locate_spur_px([fruitlet], result.target) if fruitlet.in_target else None,
     )
 
 

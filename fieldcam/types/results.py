@@ -1,7 +1,7 @@
 """The analysis result of one stereo pair, and its verdict."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
@@ -280,21 +280,24 @@ def find_detection(detections: Iterable[Detection], point_px: PointPx) -> Detect
     return min(near, key=lambda detection: math.dist(detection.center_px, point_px), default=None)
 
 
-def locate_spur_px(detections: Iterable[Detection]) -> PointPx | None:
-    """Return where one image shows the spur of a cluster's detections, or None if it does not.
+def locate_spur_px(own: Iterable[Detection], cluster: Sequence[Detection] = ()) -> PointPx | None:
+    """Return where one image shows the spur of some detections, or None if it does not.
 
-    That is the most central of the votes that are certain enough to have a direction.
+    That is the most central of their `own` votes that are certain enough to have a direction.
+    Without such a vote, those of their `cluster` decide.
     """
     votes = []
-    for detection in detections:
+    for detection in own:
         vote = detection.spur
         if vote and math.dist(detection.center_px, vote.at_px) > MIN_STALK_SDS * vote.sd_px:
             votes.append(vote)
+    if not votes:
+        return locate_spur_px(cluster) if cluster else None
 
     def measure_disagreement(vote: SpurVote) -> float:
         return sum(math.dist(vote.at_px, other.at_px) / other.sd_px for other in votes)
 
-    return min(votes, key=measure_disagreement).at_px if votes else None
+    return min(votes, key=measure_disagreement).at_px
 
 
 def find_tapped(detections: Iterable[Detection], point_px: PointPx) -> Detection | None:

@@ -91,6 +91,15 @@ def test_shown_spur_ignores_a_stray_vote_and_unsure_ones() -> None:
     assert locate(unsure) is None
 
 
+def test_fruitlet_without_a_vote_is_shown_with_the_spur_of_its_cluster() -> None:
+    silent = make_fruitlet((500, 400))
+    first = replace(silent, spur=SpurVote((500, 500), 6))
+    second = replace(silent, spur=SpurVote((600, 400), 4))
+    assert locate_spur_px([silent], [silent, first]) == (500, 500)
+    assert locate_spur_px([second], [first]) == (600, 400)
+    assert locate_spur_px([silent], [silent]) is None
+
+
 def test_damaged_network_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     damaged = tmp_path / SPURS_PATH.name
     damaged.write_bytes(SPURS_PATH.read_bytes()[:-1] + b"x")

@@ -261,7 +261,7 @@ def mark_list(
     """
     detections = {DetectionRef(shown.id, fruitlet.id): fruitlet for fruitlet in shown.target}
     listed_refs = (ref for row in listed.fruitlets for ref in row.refs)
-    spur_px = locate_spur_px(detections[ref] for ref in listed_refs if ref in detections)
+    members = [detections[ref] for ref in listed_refs if ref in detections]
     for row in listed.fruitlets:
         seen = [detections[ref] for ref in row.refs if ref in detections]
         outline = seen[0].get_outline() if seen else dict(row.expected).get(shown.id)
@@ -274,7 +274,7 @@ def mark_list(
                 is_dashed=row.diameter_mm is None,
                 is_chosen=row.number == chosen,
                 is_minor=not seen,
-                spur_px=locate_spur_px(seen) or spur_px,
+                spur_px=locate_spur_px(seen, members),
             )
     if listed.is_confirmed:
         return
