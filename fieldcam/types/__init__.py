@@ -12,7 +12,6 @@ from fieldcam.types.blocks import (
     EntryId,
     PlannedRoute,
     PlannedStop,
-    RoutePosition,
     ScanState,
     Setting,
     SprayRecord,

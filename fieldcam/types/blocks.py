@@ -106,28 +106,12 @@ class Stop:
 
 
 @dataclass(frozen=True, slots=True)
-class RoutePosition:
-    """The position of a cluster on the route, counted from 1."""
-
-    tree: int
-    trees: int
-    cluster: int
-    """The position within the tree."""
-    clusters: int
-
-
-@dataclass(frozen=True, slots=True)
 class WalkRoute:
     """The clusters of a block in walking order, with their state on one visit."""
 
     stops: tuple[Stop, ...] = ()
     planned: bool = False
     """Whether the order was planned in advance rather than learned by walking."""
-
-    @property
-    def taken(self) -> int:
-        """The number of clusters with a capture that needs no retake."""
-        return sum(not stop.state.is_due for stop in self.stops) - self.skipped
 
     @property
     def skipped(self) -> int:
@@ -154,17 +138,6 @@ class WalkRoute:
         start = tags.index(after) + 1 if after in tags else 0
         ordered = self.stops[start:] + self.stops[:start]
         return next((stop.tag_id for stop in ordered if stop.state.is_due), None)
-
-    def progress(self, tag_id: int) -> RoutePosition | None:
-        """Return a tag's position (tree 4 of 10, cluster 3 of 7), or None if it is off route."""
-        here = self.find_stop(tag_id)
-        if here is None:
-            return None
-        trees = list(dict.fromkeys(stop.tree for stop in self.stops))
-        same = [stop.tag_id for stop in self.stops if stop.tree == here.tree]
-        return RoutePosition(
-            trees.index(here.tree) + 1, len(trees), same.index(tag_id) + 1, len(same)
-        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,6 @@ from fieldcam.types import (
     AnalysisResult,
     Detection,
     EntryId,
-    RoutePosition,
     SavedCapture,
     ScanState,
     WalkRoute,
@@ -113,20 +112,6 @@ class DisplayedCapture:
         return numbered or self.view.target
 
 
-@dataclass(frozen=True, slots=True)
-class WalkSummary:
-    """The totals of one visit."""
-
-    taken: int
-    """The number of clusters captured."""
-    retaken: int
-    """The number of captures retaken."""
-    skipped: int
-    """The number of clusters skipped."""
-    visited_before: bool
-    """Whether there is an earlier visit to compare with."""
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class WalkState:
     """The state of a walk through one block on one day."""
@@ -138,7 +123,6 @@ class WalkState:
     """The current cluster. None if all clusters are done or a new one is to be learned."""
     next_tag: int | None
     """The cluster after the current one."""
-    progress: RoutePosition | None
     shown: DisplayedCapture | None
     route: WalkRoute
     fruitlets: FruitletList = field(default_factory=FruitletList)
@@ -161,8 +145,8 @@ class WalkState:
     camera: CameraState = CameraState.READY
     camera_error: str = ""
     """The camera's error message if the connection is lost."""
-    summary: WalkSummary | None = None
-    """The totals, once no cluster is left."""
+    has_other_visit: bool = False
+    """Whether the block was measured on another day too."""
     camera_notes: tuple[str, ...] = ()
     """Nonfatal warnings from opening the camera."""
     uncalibrated: str = ""

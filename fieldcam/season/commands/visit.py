@@ -8,7 +8,7 @@ from fieldcam.season.commands.disk_space import check_space
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError, DateChange
 from fieldcam.season.commands.foreign_tags import ForeignTagError, OtherBlocks
 from fieldcam.season.commands.location import VisitState
-from fieldcam.season.commands.state import DisplayedCapture, WalkState, WalkSummary
+from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.store import Store, StoreReader
@@ -43,8 +43,8 @@ class VisitReader:
         tag_id, tree = now.location
         capture = now.last_capture
         shown = None if capture is None else DisplayedCapture.load(season, capture)
-        is_past_last_stop = tag_id is None and shown is None
-        has_ended = bool(route.stops) and (route.is_complete or is_past_last_stop)
+        other_visits = [visit for visit in season.visits.values() if visit.day != now.day]
+        other_scans = (scan for visit in other_visits for scan in visit.scans)
         unanalyzed = [capture for capture in now.visit.captures if capture.result is None]
         waiting = [capture for capture in unanalyzed if capture.is_pending]
         failed = [
@@ -58,13 +58,12 @@ class VisitReader:
             day=now.day,
             tag_id=tag_id,
             next_tag=route.next_tag(tag_id),
-            progress=None if tag_id is None else route.progress(tag_id),
             shown=shown,
             route=route,
             fruitlets=now.load_list(tag_id),
             tree=tree or "",
             learning=tag_id is None and now.is_learning,
-            summary=_summarize(now) if has_ended else None,
+            has_other_visit=any(scan.has_measurements for scan in other_scans),
             warnings=tuple(_iter_warnings(now, capture)) if capture else (),
             free_bytes=self.store.space.free_bytes,
             space_warning=check_space(self.store, route) if shown is None else "",
@@ -141,17 +140,6 @@ class OpenVisit(VisitReader):
         following = self.now.route.next_tag(tag_id)
         tree = self.now.location.tree if following is None else None
         self.store.append(events.Moved(self.id, following, tree))
-
-
-def _summarize(now: VisitState) -> WalkSummary:
-    """Compute the totals of the visit, which the screen shows once no cluster is left."""
-    other_visits = [visit for visit in now.season.visits.values() if visit.day != now.day]
-    return WalkSummary(
-        taken=now.route.taken,
-        retaken=len(now.visit.retaken),
-        skipped=now.route.skipped,
-        visited_before=any(visit.scanned for visit in other_visits),
-    )
 
 
 def _iter_warnings(now: VisitState, capture: Capture) -> Iterator[str]:

@@ -125,9 +125,8 @@ def build_end_band(state: WalkState) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
     if rest := format_unfinished(state.route):
         return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O to go there.")
-    summary = state.summary
     sentence = "Press S to sync. The next visit is in three or more days."
-    if summary is None or summary.visited_before:
+    if state.has_other_visit:
         sentence = "Press S to sync. G shows the forecast."
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
 
@@ -242,7 +241,7 @@ def _announce_done(state: WalkState) -> Band:
 
 def _is_walk_over(state: WalkState) -> bool:
     """Return whether no cluster is left. On a first visit, only a planned route has an end."""
-    is_known = state.route.planned or (state.summary is not None and state.summary.visited_before)
+    is_known = state.route.planned or state.has_other_visit
     return is_known and state.route.is_complete
 
 

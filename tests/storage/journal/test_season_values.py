@@ -32,7 +32,7 @@ from fieldcam.storage.journal.events import (
     Undone,
     WalkOpened,
 )
-from fieldcam.types import RoutePosition, ScanState, Setting, Status, Verdict
+from fieldcam.types import ScanState, Setting, Status, Verdict
 from fieldcam.ui.views.check.view import Control
 
 
@@ -109,7 +109,7 @@ def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     walk.take(visit, 12)
     walk.store.append(Skipped(visit, 21))
     route = walk.season.build_route(FIRST_DAY)
-    assert (route.taken, route.skipped, route.next_tag(12)) == (1, 1, 22)
+    assert (route.skipped, route.next_tag(12)) == (1, 22)
     walk.store.append(Skipped(visit, 22))
     assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11
 
@@ -125,8 +125,6 @@ def test_route_lists_planned_then_learned_tags(walk: StoredWalk) -> None:
         (99, None),
         (31, "tree 3"),
     ]
-    assert route.progress(21) == RoutePosition(tree=1, trees=3, cluster=2, clusters=2)
-    assert route.progress(12) is None
     assert route.next_tag(after=31) == 22
 
 

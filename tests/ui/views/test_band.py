@@ -7,9 +7,8 @@ import pytest
 from support.factories.states import AIM, ROUTE, live_frame, shown_with, verdict, with_step
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.season.commands.state import WalkState, WalkSummary
+from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import Skipped
 from fieldcam.types import ReasonCode, ScanState, Status, WalkRoute
 from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
@@ -113,9 +112,8 @@ def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool
         return [word for word in ("Confirm the", "#", "sync", "Next") if word in sentence]
 
     stops = tuple(replace(stop, state=ScanState.MEASURED, is_to_count=True) for stop in ROUTE.stops)
-    summary = WalkSummary(4, 0, 0, visited_before=True)
     done = verdict(tmp_path, Status.ACCEPT)
-    done = replace(done, route=WalkRoute(stops, is_planned), next_tag=None, summary=summary)
+    done = replace(done, route=WalkRoute(stops, is_planned), next_tag=None, has_other_visit=True)
     confirmed = replace(done, fruitlets=replace(done.fruitlets, is_confirmed=True))
     counted_stops = tuple(replace(stop, counted=5) for stop in stops)
     counted = replace(confirmed, route=WalkRoute(counted_stops, is_planned))
@@ -137,26 +135,20 @@ def test_all_done_only_if_nothing_was_left_out() -> None:
     assert (band.tone, band.headline) == (Tone.ASK, "! END OF ROUTE")
     assert "Skipped: tags 11, 21. Not analyzed: tag 12." in band.sentence
     for is_later in (False, True):
-        summary = WalkSummary(4, 0, 0, is_later)
-        band = build_band(replace(ended(*[done] * 4), summary=summary), None)
+        band = build_band(replace(ended(*[done] * 4), has_other_visit=is_later), None)
         assert (band.tone, band.headline) == (Tone.GOOD, "✓ ALL DONE")
         assert ("forecast" in band.sentence) is is_later
 
 
-def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
+def test_only_a_measured_day_is_another_visit(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
         first, visit = made.visit(), made.visit(2)
-        made.accept(first, 11)
-        view = OpenVisit(store, visit)
-        assert view.build_state().summary is None
-        again = made.take(visit, 11).key
-        made.discard(again)
         made.accept(visit, 11)
-        made.accept(visit, 12)
-        made.accept(visit, 21)
-        store.append(Skipped(visit, 22))
-        assert view.build_state().summary == WalkSummary(3, 1, 1, True)
+        view = OpenVisit(store, visit)
+        assert not view.build_state().has_other_visit
+        made.accept(first, 11)
+        assert view.build_state().has_other_visit
 
 
 def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) -> None:

@@ -63,8 +63,6 @@ def state_of(walk: WalkHarness, tag_id: int) -> ScanState:
 def test_a_walk_begins_at_the_first_cluster(walk: WalkHarness) -> None:
     state = walk.start()
     assert (state.tag_id, state.next_tag, state.shown) == (11, 12, None)
-    assert state.progress is not None
-    assert (state.progress.tree, state.progress.trees, state.progress.clusters) == (1, 2, 2)
 
 
 class DarkOnceCamera(ScriptedCamera):
@@ -346,7 +344,7 @@ def test_route_is_walked_to_its_end_with_one_photo_each(walk: WalkHarness) -> No
     for tag_id in walk.made.tags:
         assert walk.shoot(make_walk_result(tag_id)).fruitlets.next_step.is_move
         _, state = walk.after(CONFIRM, Done)
-    assert state.route.is_complete and state.summary is not None
+    assert state.route.is_complete
     assert [capture.tag_id for capture in walk.captures] == list(walk.made.tags)
 
 
