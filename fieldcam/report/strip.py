@@ -42,7 +42,6 @@ class Card:
     remark: str
     """The growth, or why there is none."""
     remark_color: Color
-    is_chosen: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,8 +52,6 @@ class Palette:
     blank: Color
     """The background of a tile without a photo."""
     text: Color
-    chosen: Color
-    """The frame around the selected card."""
 
 
 def draw_strip(
@@ -91,10 +88,6 @@ def draw_strip(
         for column, tile in enumerate(card.tiles):
             corner = round(area.x0) + column * (grid.tile_px + 1), round(area.y1) - grid.tile_px
             canvas.paste(draw_tile(tile, field_mm, grid.tile_px, line_px, palette), corner)
-        if card.is_chosen:
-            margin = grid.gap_px / 3
-            frame = Rect(area.x0 - margin, area.y0 - margin, area.x1 + margin, area.y1 + margin)
-            canvas.draw_polygon(frame.corners, palette.chosen, max(grid.gap_px / 5, 2))
     return canvas.to_array(), areas
 
 

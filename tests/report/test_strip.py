@@ -10,7 +10,7 @@ from fieldcam.report.photos import Ring
 from fieldcam.report.strip import Card, Palette, Tile, draw_strip
 from fieldcam.types import Ellipse
 
-PALETTE = Palette(background="#000000", blank="#202020", text="#ffffff", chosen="#0000ff")
+PALETTE = Palette(background="#000000", blank="#202020", text="#ffffff")
 
 
 def photograph_disk(diameter_mm: float, px_per_mm: float) -> Tile:

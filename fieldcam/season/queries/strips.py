@@ -60,19 +60,14 @@ PAPER_CARD_PX, PAPER_LINE_PX, PAPER_COLUMNS = (300, 190), 22, 3
 
 
 def draw_comparison(
-    comparison: VisitComparison,
-    size: Size,
-    line_px: int,
-    colors: Mapping[str, str],
-    chosen: int | None = None,
+    comparison: VisitComparison, size: Size, line_px: int, colors: Mapping[str, str]
 ) -> tuple[ImageU8, dict[int, Rect]]:
     """Draw a cluster's strip, and return the RGB image and each fruitlet's rectangle in it.
 
-    `colors` has the keys of `PAPER_COLORS`, and `chosen` is the number of the fruitlet to frame.
+    `colors` has the keys of `PAPER_COLORS`.
     """
     tiles = load_tiles(comparison)
     cards = [_build_card(pair, comparison, tiles, colors) for pair in comparison.pairs]
-    cards = [replace(card, is_chosen=card.number == chosen) for card in cards]
     return draw_strip(cards, _compute_field_mm(comparison), size, line_px, _to_palette(colors))
 
 
@@ -86,7 +81,7 @@ def draw_close_up(
 
 
 def _to_palette(colors: Mapping[str, str]) -> Palette:
-    return Palette(colors["background"], colors["panel"], colors["foreground"], colors["primary"])
+    return Palette(colors["background"], colors["panel"], colors["foreground"])
 
 
 def render_strips(

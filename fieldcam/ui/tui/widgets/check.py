@@ -105,7 +105,7 @@ class CheckPanel(Vertical):
         self.set_class(is_pointing, "-pointing")
         title = format_day(sketch.shown.capture.day)
         if view.close_ups is not None:
-            strip = StripSketch(view.close_ups, None, sketch)
+            strip = StripSketch(view.close_ups, sketch)
             self.picture.draw(strip)
             set_titles(self._panel, strip.title, strip.units if self.picture.can_show_strip else "")
         elif is_pointing:

@@ -24,15 +24,13 @@ class StripSketch:
     """A cluster's fruitlets, each beside itself on the visit before."""
 
     comparison: VisitComparison
-    chosen: int | None = None
-    """The number of the fruitlet to frame."""
     fallback: PhotoSketch | None = None
     """The photo whose diagram is shown if the connection turns out too slow for pixels."""
 
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
-        return self.comparison, self.chosen
+        return self.comparison
 
     @property
     def title(self) -> str:
@@ -49,7 +47,7 @@ class StripSketch:
         self, size: Size, line_px: int, colors: Mapping[str, str]
     ) -> tuple[ImageU8, dict[int, Rect]]:
         """Read the photos, and return what `draw_strip` does, in a theme's colors."""
-        return draw_comparison(self.comparison, size, line_px, colors, self.chosen)
+        return draw_comparison(self.comparison, size, line_px, colors)
 
     def render_coarse(self, size: Size) -> tuple[ImageU8, dict[int, Rect]]:
         """Return what `render` does without any captions, for a picture of very few pixels."""
