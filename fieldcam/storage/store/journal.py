@@ -12,7 +12,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
-from enum import StrEnum
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -82,18 +81,9 @@ class VerifiedEntry(NamedTuple):
     entry: Entry
 
 
-class FileRole(StrEnum):
-    """What a stored file holds."""
-
-    IMAGE = "image"
-    CALIBRATION = "calibration"
-    RESULT = "result"
-
-    @classmethod
-    def of(cls, name: str) -> "FileRole":
-        """Return the role of a file, by its suffix."""
-        roles = {CALIBRATION_SUFFIX: cls.CALIBRATION, RESULT_SUFFIX: cls.RESULT}
-        return roles.get(Path(name).suffix, cls.IMAGE)
+def is_image(name: str) -> bool:
+    """Return whether a stored file is an image, rather than a calibration or a result."""
+    return Path(name).suffix not in (CALIBRATION_SUFFIX, RESULT_SUFFIX)
 
 
 class NeededFile(NamedTuple):

@@ -46,7 +46,7 @@ from fieldcam.storage.store.folder import (
     open_existing_folder,
     read_data_kind,
 )
-from fieldcam.storage.store.journal import FileRole, Journal, Reconciled
+from fieldcam.storage.store.journal import Journal, Reconciled, is_image
 from fieldcam.storage.store.store import (
     Clock,
     Store,
@@ -244,11 +244,7 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
 
 
 def _format_spare(present: Iterable[Path], needed: Container[str]) -> Iterator[str]:
-    spare = [
-        path
-        for path in present
-        if path.name not in needed and FileRole.of(path.name) is FileRole.IMAGE
-    ]
+    spare = [path for path in present if path.name not in needed and is_image(path.name)]
     if spare:
         yield (
             f"Images that belong to no photo: {len(spare)}. An interrupted save leaves one or two."

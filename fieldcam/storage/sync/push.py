@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.errors import TargetFullError
-from fieldcam.storage.store.journal import FileRole, Journal
+from fieldcam.storage.store.journal import Journal, is_image
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader
 from fieldcam.storage.sync.layout import (
@@ -59,7 +59,7 @@ def list_stored_captures(journal: Journal) -> list[StoredCapture]:
     """Return the captures of all blocks, without reading their entries."""
     images: dict[tuple[EntryId, EntryId, int], set[str]] = {}
     for file in journal.list_files():
-        if FileRole.of(file.name) is FileRole.IMAGE:
+        if is_image(file.name):
             images.setdefault((file.entry, file.device, file.seq), set()).add(file.name)
     return [StoredCapture(*key, frozenset(names)) for key, names in images.items()]
 

@@ -14,7 +14,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.queries.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.storage.store.captures import load_raw
-from fieldcam.storage.store.journal import FileRole
+from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
 from fieldcam.storage.store.store import Store
 from fieldcam.vision.calibration.history import get_next_calibration_path
 from fieldcam.worker.submission import VerdictReady
@@ -81,7 +81,7 @@ def test_captures_are_saved_with_calibration_and_analyzed(walk: RigWalk) -> None
         walk.listener.next(VerdictReady)
         walk.send(WALK_ON)
     files = {each.name for each in walk.store.journal.list_files()}
-    assert list(map(FileRole.of, files)).count(FileRole.CALIBRATION) == 1
+    assert sum(name.endswith(CALIBRATION_SUFFIX) for name in files) == 1
 
 
 def test_uncalibrated_captures_wait_for_first_calibration(walk: RigWalk) -> None:
