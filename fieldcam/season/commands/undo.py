@@ -33,7 +33,7 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
             label = "the photo, with the corrections of its list,"
         visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
     elif steps:
-        label = _undo_step(visit, steps[-1])
+        label = revoke(visit.store, steps[-1], STEP_UNDONE)
         tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.
     else:
         raise CommandRefusedError("There is nothing to undo.")
@@ -51,7 +51,7 @@ def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     is_about_photos = bool(filter_undoable(steps[-1:], [UndoScope.WALK]))
     about = visit.now.season.locate(Statement(steps[-1].events[0], steps[-1]))
     assert about is not None  # It has a tag.
-    label = _undo_step(visit, steps[-1])
+    label = revoke(visit.store, steps[-1], STEP_UNDONE)
     # The check may show another of the cluster's visits.
     message = f"Undone: {label} on {cluster_name(tag_id)}, {about.day:%b} {about.day.day}."
     return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
@@ -126,16 +126,13 @@ def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> 
     return undoable
 
 
-def revoke(store: Store, entry: Entry) -> str:
-    """Undo an undoable entry, and return its name for the message, such as "the skip"."""
-    store.append(events.Undone(entry.id))
+def revoke(store: Store, entry: Entry, why: str = "") -> str:
+    """Undo an undoable entry, and return its name for the message, such as "the skip".
+
+    With `STEP_UNDONE` as the reason, Redo can take that back.
+    """
+    store.append(events.Undone(entry.id), why=why)
     return entry.events[0].undo_label
-
-
-def _undo_step(visit: OpenVisit, step: Entry) -> str:
-    """Undo a step in a way that Redo can take back, and return its name for the message."""
-    visit.store.append(events.Undone(step.id), why=STEP_UNDONE)
-    return step.events[0].undo_label
 
 
 def _list_steps(visit: OpenVisit) -> list[Entry]:
