@@ -38,9 +38,9 @@ def normalize_name(text: str) -> str:
     return unicodedata.normalize("NFC", " ".join(visible.split()))
 
 
-def format_optional(value: float | None, spec: str, unit: str = "") -> str:
-    """Format a number with a format spec and unit, or return a dash for None."""
-    return "-" if value is None else f"{value:{spec}}{unit}"
+def format_optional(value: float | None, spec: str) -> str:
+    """Format a number with a format spec, or return a dash for None."""
+    return "-" if value is None else f"{value:{spec}}"
 
 
 def format_interval(interval: tuple[float, float], spec: str = ".0f") -> str:
@@ -49,9 +49,9 @@ def format_interval(interval: tuple[float, float], spec: str = ".0f") -> str:
     return f"{low:{spec}}{'–' if low >= 0 else ' to '}{high:{spec}}"
 
 
-def format_signed(value: float, digits: int = 2) -> str:
+def format_signed(value: float) -> str:
     """Format a signed number with a typographic minus, for HTML rather than terminals."""
-    return f"{value:+z.{digits}f}".replace("-", "\N{MINUS SIGN}")
+    return f"{value:+z.2f}".replace("-", "\N{MINUS SIGN}")
 
 
 def format_sd(sd_mm: float | None) -> str:

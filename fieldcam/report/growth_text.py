@@ -133,9 +133,9 @@ def _how_to_thin(evidence: CropEvidence) -> str:
     return f"Thinners {verb} until about {format_day(closes_on)}."
 
 
-def format_percent(value_pct: float | None, spec: str = ".0f") -> str:
+def format_percent(value_pct: float | None) -> str:
     """Return a percentage such as "31%", or "unknown" for None."""
-    return "unknown" if value_pct is None else f"{value_pct:{spec}}%"
+    return "unknown" if value_pct is None else f"{value_pct:.0f}%"
 
 
 def _format_set(forecast: Forecast) -> str:

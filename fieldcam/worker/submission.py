@@ -122,12 +122,12 @@ def record_analysis(
 
 
 def analyze_capture(
-    store: Store, analyzer: AnalysisService, request: Analyze, retryable: RetryableErrors = ()
+    store: Store, analyzer: AnalysisService, request: Analyze
 ) -> VerdictReady | AnalysisFailed:
     """Analyze a capture outside a walk, and store the outcome as `record_analysis` does."""
     started = perf_counter()
     future = analyzer.submit(request.saved, request.expectation)
-    return record_analysis(store, request.saved, future, started, retryable)
+    return record_analysis(store, request.saved, future, started)
 
 
 def plan_analysis(

@@ -59,7 +59,7 @@ class Rectifier:
         self.left_maps = _compute_maps(rig, rig.left)
         self.right_maps = _compute_maps(rig, rig.right)
 
-    def rectify(self, pair: StereoPair, interpolation: int = cv2.INTER_CUBIC) -> StereoPair:
+    def rectify(self, pair: StereoPair) -> StereoPair:
         """Rectify a pair. Pixels outside the raw images are black.
 
         Bilinear interpolation is faster, but it blurs the edges that sizing uses.
@@ -69,8 +69,8 @@ class Rectifier:
         left, right = (pair.right, pair.left) if self.rig.is_swapped else (pair.left, pair.right)
         return replace(
             pair,
-            left=np.asarray(cv2.remap(left, *self.left_maps, interpolation), np.uint8),
-            right=np.asarray(cv2.remap(right, *self.right_maps, interpolation), np.uint8),
+            left=np.asarray(cv2.remap(left, *self.left_maps, cv2.INTER_CUBIC), np.uint8),
+            right=np.asarray(cv2.remap(right, *self.right_maps, cv2.INTER_CUBIC), np.uint8),
         )
 
     def is_rectified(self, pair: StereoPair) -> bool:
