@@ -208,6 +208,14 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name
         self.animation_level = "none"
 
+    def on_load(self) -> None:
+        """Start each task after the handler that creates it, on every version of Python.
+
+        From Python 3.12 on, Textual would start tasks at once, but not in its tests. A worker could
+        then open a screen before the handlers of the base classes have run.
+        """
+        asyncio.get_running_loop().set_task_factory(None)
+
     def get_theme_variable_defaults(self) -> dict[str, str]:
         """Return the style sheet's own variables, which it needs before a theme is set."""
         return DARK.variables
