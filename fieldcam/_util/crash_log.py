@@ -20,20 +20,23 @@ def log_internal_error(error: Exception) -> str:
     )
 
 
-def explain_import_error(error: Exception) -> UnsupportedSystemError | None:
+def explain_import_error(error: BaseException) -> UnsupportedSystemError | None:
     """Return the error for a library that this system cannot load, or None for any other cause."""
-    if not isinstance(error, ImportError):
-        return None
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    # The library is the first one whose import was under way, or else the one that was not found.
-    loading = [
-        frame.f_globals["__name__"] for frame in frames if frame.f_code.co_name == "<module>"
-    ]
-    packages = (name.partition(".")[0] for name in (*loading, error.name or ""))
+    callers = [frame.f_globals.get("__name__", "") for frame in reversed(frames)]
+    if isinstance(error, ImportError):
+        # The library is the first one whose import was under way, or else the one not found.
+        loading = [frame for frame in frames if frame.f_code.co_name == "<module>"]
+        modules = [*(frame.f_globals["__name__"] for frame in loading), error.name or ""]
+    elif isinstance(error, OSError) and callers[:1] == ["ctypes"]:
+        modules = callers
+    else:
+        return None
+    packages = (name.partition(".")[0] for name in modules)
     own = {"", "fieldcam", "__main__", *sys.stdlib_module_names}
     library = next((package for package in packages if package not in own), None)
-    if library is None:
-        return None
+    if library is None:  # The command line's parser wraps the errors of a command's imports.
+        return None if error.__cause__ is None else explain_import_error(error.__cause__)
     remedy = "Install any system library that this names, or else install fieldcam again."
     if system.IS_WINDOWS:
         remedy = "Install the Microsoft Visual C++ Redistributable, or else fieldcam again."

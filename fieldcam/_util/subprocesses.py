@@ -28,6 +28,7 @@ from time import monotonic
 from typing import IO, Any, BinaryIO, Self, TypeVar, TypeVarTuple, cast
 
 from fieldcam._util import system
+from fieldcam._util.crash_log import explain_import_error
 
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
@@ -452,7 +453,7 @@ def _call_function(request: tuple[Callable[..., object], tuple[object, ...]]) ->
         return pickle.dumps((function(*arguments), None), _PICKLE_PROTOCOL)
     except Exception as error:  # The parent raises it again.
         error.add_note(f"In the subprocess:\n{traceback.format_exc()}")
-        return pickle.dumps((None, error))
+        return pickle.dumps((None, explain_import_error(error) or error))
 
 
 if __name__ == "__main__":

@@ -71,7 +71,7 @@ def run_checks(data: Path) -> Iterator[Check]:
     for name, run_check in checks.items():
         try:
             yield from run_check()
-        except (FieldcamError, ImportError) as error:
+        except Exception as error:  # The other rows may explain it.
             yield Check(name, Health.BAD, str(as_fieldcam_error(error)))
 
 
