@@ -91,6 +91,10 @@ _FORM_FIELD = re.compile(
     r"|_parent_\w+|parent_key"
 )
 """What ODK and KoboToolbox add to each submission. Its review state may matter, and is not here."""
+_FORM_TIME = re.compile(
+    r"start|end|timestamp|(?:start|completion)_time|(?:created|uploaded)_at|(?:creation|edit)date"
+)
+"""The headings of the times at which form apps record a submission, if its cells are dates."""
 _PARENT_COLUMNS = ("_parent_index", "parent_key", "parentglobalid")
 """What links a form's repeat group to its submissions, in KoboToolbox, ODK and Survey123."""
 Ledgers = Mapping[str | None, Ledger]
@@ -432,6 +436,8 @@ def _leave_out_notes(table: HeadedTable, ledger: Ledger) -> None:
         sizes = {row.number for row in table.rows}
         rows += {number for number, _ in below if number not in sizes} - {table.heading}
     places = [*ledger.find(rows), *(cell for cell in below if cell[1] in columns)]
+    timed = {k for k, name in enumerate(table.names) if _FORM_TIME.fullmatch(name)}
+    places += (cell for cell in below if cell[1] in timed and is_date_like(ledger.get_text(cell)))
     ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
     still_open = set(ledger.find()).intersection(places)
     notes = sorted(cell for cell in still_open if not ledger.has_mark(ledger.get_text(cell)))

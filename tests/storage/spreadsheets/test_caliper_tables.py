@@ -908,16 +908,28 @@ def test_wide_table_without_fruit_names_is_matched_by_size_order(
     assert any("size order" in note for note in table.notes)
 
 
-def test_identifiers_and_timestamps_of_a_form_are_not_unread(tmp_path: Path) -> None:
-    lines = ["SubmissionDate,date,cluster,fl1,fl2,KEY,SubmitterName"]
+@pytest.mark.parametrize(("prefix", "key_chars"), [("", 8), ("uuid:", 36)])
+@pytest.mark.parametrize(
+    "stamped", ["SubmissionDate", "start", "Timestamp", "Completion time", "created_at", "EditDate"]
+)
+def test_identifiers_and_timestamps_of_a_form_are_not_unread(
+    tmp_path: Path, stamped: str, prefix: str, key_chars: int
+) -> None:
+    lines = [f"{stamped},date,cluster,fl1,fl2,KEY,SubmitterName"]
     for index in range(80):
-        key = UUID(bytes=sha256(bytes([index])).digest()[:16])
+        key = str(UUID(bytes=sha256(bytes([index])).digest()[:16]))[:key_chars]
         day, size_mm = ((FIRST, 7.5), (SECOND, 9.5))[index // 40]
         stamp = f"{day}T22:10:{index % 30:02d}.000Z"
-        lines.append(f"{stamp},{day},{index % 40},{size_mm},6.1,uuid:{key},Crew {index % 3}")
+        lines.append(f"{stamp},{day},{index % 40},{size_mm},6.1,{prefix}{key},Crew {index % 3}")
     table = read(tmp_path, "\n".join(lines))
     assert len(table.record.fruitlets) == 80
     assert table.summary is not None and not table.summary.unread
+
+
+def test_sizes_under_the_heading_of_a_timestamp_are_not_left_out(tmp_path: Path) -> None:
+    rows = (f"{day},{tag},7.5,6.1,9.{tag % 10}\n" for day in (FIRST, SECOND) for tag in range(20))
+    with pytest.raises(InputError, match="column end"):
+        read(tmp_path, "date,cluster,fl1,fl2,end\n" + "".join(rows))
 
 
 def test_repeat_group_of_a_form_is_refused_with_the_columns_that_it_needs(tmp_path: Path) -> None:
