@@ -58,6 +58,8 @@ BETWEEN_PASSES = MotionPrior((0,), 0.3, 0.5, 0.15, 6.0, log_scale_sd=0.02)
 """Two passes see a cluster from the same side, and its card may have turned or moved a little."""
 MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD = 0.8, 3.0
 """Two passes of one day differ by about 0.2 mm. A change beyond both of these is growth."""
+MAX_WRONG_SIZE_MM = 2.0
+"""One size that has changed by more than this has grown, even if no other has."""
 SAME_PASS_LOG_ODDS = 4.0
 """The evidence per fruitlet that two passes need. On renders, other clusters stayed below 3."""
 REDETECTION_RATE = 0.75
@@ -242,8 +244,10 @@ class PassMatch:
                 is_growth = change_mm > max(MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD * sd_mm)
                 changes_mm.append(change_mm if is_growth else 0.0)
         # One size may be wrong, but most fruitlets of a cluster may also have stopped growing.
-        if changes_mm and np.count_nonzero(changes_mm) >= min(2, len(changes_mm)):
-            return max(changes_mm)
+        largest_mm = max(changes_mm, default=0.0)
+        is_confirmed = np.count_nonzero(changes_mm) >= min(2, len(changes_mm))
+        if largest_mm > MAX_WRONG_SIZE_MM or (largest_mm and is_confirmed):
+            return largest_mm
         return None
 
 

@@ -122,8 +122,24 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     assert first.shoot().tag_id == 12
 
 
-@pytest.mark.parametrize("has_grown", [False, True])
-def test_growth_within_a_visit_questions_its_date(tmp_path: Path, has_grown: bool) -> None:
+def enlarge_first(spheres: Sequence[Sphere], by_mm: float) -> list[Sphere]:
+    first, *others = spheres
+    assert first.diameter_mm is not None
+    return [replace(first, diameter_mm=first.diameter_mm + by_mm), *others]
+
+
+@pytest.mark.parametrize(
+    ("spheres", "has_grown"),
+    [
+        (ring(), False),
+        (enlarge_first(ring(), 1.2), False),
+        (enlarge_first(ring(), 3.2), True),
+        (later(ring()), True),
+    ],
+)
+def test_growth_within_a_visit_questions_its_date(
+    tmp_path: Path, spheres: Sequence[Sphere], has_grown: bool
+) -> None:
     """The computer was off for days, and its clock has stood still."""
     with open_walk_harness(tmp_path) as walk:
         walk.start()
@@ -132,7 +148,7 @@ def test_growth_within_a_visit_questions_its_date(tmp_path: Path, has_grown: boo
         walk.live.close()
         walk.start()
         walk.after(do(go_to, TAG), Done)
-        walk.analysis.outcomes.append(view(later(ring()) if has_grown else ring(), 15))
+        walk.analysis.outcomes.append(view(spheres, 15))
         question, _ = walk.after(SHOOT, ApprovalRequested)
         walk.after(question.approve, VerdictReady)
         found = [event for event in walk.listener.events if isinstance(event, GrowthFound)]
