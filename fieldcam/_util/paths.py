@@ -41,7 +41,9 @@ def get_user_folder(which: UserFolder) -> Path | None:
     except RuntimeError:
         return None
     home = Path(os.environ.get("HOME", "/"))
-    if which in _XDG_DEFAULTS and any(folder.is_relative_to(home / name) for name in _SANDBOXES):
+    real = Path(os.path.realpath(folder))
+    sandboxes = (os.path.realpath(home / name) for name in _SANDBOXES)
+    if which in _XDG_DEFAULTS and any(real.is_relative_to(sandbox) for sandbox in sandboxes):
         return home / _XDG_DEFAULTS[which]
     return folder
 

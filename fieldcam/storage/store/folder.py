@@ -163,6 +163,7 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
     found = read_data_kind(path)
     if found is None:
         check_not_in_cloud(path)
+        check_ownership(path)
         _make_private(path)
         named = {} if database == DATABASE_NAME else {"database": database}
         content = json.dumps({"schema": FOLDER_FORMAT, "kind": kind, **named}).encode() + b"\n"
@@ -277,6 +278,7 @@ def _require_folder(path: Path) -> Path:
 
 
 _RECREATE_HINT = "Delete it, then run `fieldcam recover` to recreate it."
+_CHOWN_HINT = 'If it belongs to another user, run: sudo chown -R $USER: "{}"'
 
 
 def _read_marker(marker: Path) -> dict[str, object] | None:
@@ -286,7 +288,8 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise StorageError(f"Cannot read {marker}: {error.strerror}.") from error
+        hint = _CHOWN_HINT.format(marker.parent) if isinstance(error, PermissionError) else ""
+        raise StorageError(f"Cannot read {marker}: {error.strerror}.", hint) from error
     except ValueError as error:
         raise StorageError(f"Cannot read {marker}: {error}.", _RECREATE_HINT) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
@@ -303,7 +306,7 @@ def check_ownership(folder: Path) -> None:
 
     Root is refused in another user's folder, whose owner could not add to what root creates there.
     """
-    if not (folder / MARKER_NAME).exists():
+    if not folder.is_dir():
         return
     if system.is_root_in_user_folder(folder):
         raise StorageError(
@@ -314,7 +317,7 @@ def check_ownership(folder: Path) -> None:
         if not system.is_writable(part):
             raise StorageError(
                 f"You may not write to {part}, so photos could not be saved.",
-                f'If it belongs to another user, run: sudo chown -R $USER: "{folder}"',
+                _CHOWN_HINT.format(folder),
             )
 
 

@@ -1,5 +1,6 @@
 """Locations of the user's files, including for a service user with no home directory."""
 
+import errno
 import os
 import pwd
 from pathlib import Path
@@ -57,6 +58,16 @@ def test_data_is_not_in_the_folder_of_a_sandboxed_editor(
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / variable))
     assert find_data_path(None) == tmp_path / expected / "fieldcam"
+
+
+def test_sandboxed_editor_is_recognized_through_a_linked_home(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (home := tmp_path / "home").symlink_to(tmp_path / "disk")
+    monkeypatch.delenv("FIELDCAM_DATA", raising=False)
+    monkeypatch.setenv("HOME", str(home))
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "disk/snap/code/200/.local/share"))
+    assert find_data_path(None) == home / ".local/share/fieldcam"
 
 
 def test_new_data_folder_is_private(tmp_path: Path) -> None:
@@ -173,6 +184,28 @@ def test_root_is_refused_in_the_data_folder_of_a_user(
     with pytest.raises(StorageError, match="without sudo"):
         open_store(tmp_path, DataKind.FIELD)
     assert check_data_folder(tmp_path).health is Health.BAD
+
+
+def test_root_leaves_nothing_in_the_empty_folder_of_a_user(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if os.geteuid() == 0:
+        os.chown(tmp_path, 65534, 65534)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    with pytest.raises(StorageError, match="without sudo"):
+        open_store(tmp_path, DataKind.FIELD)
+    assert not list(tmp_path.iterdir())
+
+
+def test_folder_that_root_created_is_refused_with_a_remedy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def deny(path: Path) -> bytes:  # Permissions would not stop root, who may run this test.
+        raise PermissionError(errno.EACCES, "Permission denied")
+
+    monkeypatch.setattr(Path, "read_bytes", deny)
+    with pytest.raises(StorageError, match="chown"):
+        open_store(tmp_path, DataKind.FIELD)
 
 
 def test_unwritable_folder_of_photos_is_found_before_the_walk(
