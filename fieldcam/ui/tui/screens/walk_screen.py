@@ -184,7 +184,8 @@ class WalkScreen(RoutePage, CheckingPage):
             self._frame = None  # An old frame must not appear to be live.
         self.redraw()
         if self.view is not None and not (self.view.awaits_views or state.waiting):
-            self.request_cutoff(state, state.day)  # A loop and its analysis need the cores.
+            # It tracks the whole block, so it waits for a loop, its analysis and this redraw.
+            self.call_after_refresh(self.request_cutoff, state, state.day)
         loaded = self._loaded_for
         is_loaded = loaded and loaded.tag_id == state.tag_id and loaded.season is state.season
         if state.tag_id is not None and not is_loaded and not (self.last and state.shown):
