@@ -130,6 +130,7 @@ class DemoApp(FieldcamApp):
         self._is_over = is_over
         self._is_changing = False
         self._captioned: FullScreen | None = None
+        self._was_turn_offered = False
         self._pressed_s = -math.inf
         """When the user last pressed a key."""
         self._sync_results: asyncio.Queue[SyncResult | None] = asyncio.Queue()
@@ -144,6 +145,7 @@ class DemoApp(FieldcamApp):
     def _begin_walk(self) -> None:
         self.opening_task = Task.ADVICE if self._is_over else Task.CAMERA
         self._is_changing = False
+        self._was_turn_offered = False
         self._run.playback.is_paused = False
         self._run.playback.held_until_s = math.inf  # Until the networks are loaded.
         super()._begin_walk()
@@ -182,16 +184,20 @@ class DemoApp(FieldcamApp):
                 self._hold_for_check()
 
     def _show_frame(self) -> None:
-        """Hold the video while the user is correcting a list, or answering on the viewfinder."""
+        """Hold the video for the user's turn, for a correction, and for the viewfinder's prompt."""
         super()._show_frame()
+        playback = self._run.playback
         is_prompting = self.viewfinder is not None and self.viewfinder.is_prompting
         screen = self.base_page
         is_correcting = False
         if isinstance(screen, WalkScreen) and screen.check_view is not None:
             listed = screen.check_view.listed
             is_correcting = screen.check.is_busy or (listed.is_changed and not listed.is_confirmed)
+            if self._is_users_turn and not self._was_turn_offered:
+                self._was_turn_offered = True
+                playback.held_until_s = monotonic() + TURN_S
+                self._caption()
         if is_prompting or is_correcting:
-            playback = self._run.playback
             playback.held_until_s = max(playback.held_until_s, monotonic() + HOLD_S)
 
     def _hold_for_check(self) -> None:
@@ -205,8 +211,6 @@ class DemoApp(FieldcamApp):
         groups = {worker.group for worker in self.workers if not worker.is_finished}
         if groups & {CHECK_GROUP, PICTURE_GROUP}:
             self.set_timer(POLL_S, self._hold_for_check)
-        elif self._is_users_turn:
-            self._caption()
 
     @property
     def _is_users_turn(self) -> bool:

@@ -8,8 +8,10 @@ from pathlib import Path
 import pytest
 from support.terminals import Terminal
 
+from fieldcam.season.queries.checks import ListPhotos
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.ui.demo.app import run_demo
+from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 
 pytestmark = pytest.mark.integration
 CTRL_Q, CTRL_R, ESCAPE = "\x11", "\x12", "\x1b[27u"
@@ -27,7 +29,16 @@ def plain_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv(name, raising=False)
 
 
-def test_demo_shows_the_whole_job_without_a_key(tmp_path: Path) -> None:
+def test_demo_shows_the_whole_job_without_a_key(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    set_photos = WalkScreen._set_photos  # noqa: SLF001
+
+    def set_photos_late(screen: WalkScreen, photos: ListPhotos | None) -> None:
+        screen.set_timer(0.5, partial(set_photos, screen, photos))
+
+    # On a busy computer, a check appears some time after its photos were loaded.
+    monkeypatch.setattr(WalkScreen, "_set_photos", set_photos_late)
     with Terminal(partial(run_demo, tmp_path / "demo", tmp_path), (120, 36)) as terminal:
         terminal.wait_for("rendered video")
         terminal.wait_for("RETAKE", patience_s=PATIENCE_S)
@@ -38,6 +49,7 @@ def test_demo_shows_the_whole_job_without_a_key(tmp_path: Path) -> None:
             "photos to sync",
             "Visit 2 of 2",
             "fast",
+            "Your turn",
             "THIN AGAIN",
             "left a receipt on the drive",
             "Trust this office?",
