@@ -20,6 +20,7 @@ from time import monotonic
 from types import FrameType
 from typing import Any, Generic, TypeVar
 
+import textual.screen
 from rich.console import RenderableType
 from textual._compositor import ChopsUpdate
 from textual.app import App, ReturnType
@@ -62,6 +63,9 @@ REPEAT_S = 0.8
 STALL_POLL_S = 0.25
 DEFAULT_APPEARANCE = Appearance()
 Result = TypeVar("Result")
+# After a redraw, Textual's timer is idle for up to two periods. At its default rate of 60 Hz, a key
+# that follows a live frame would wait 33 ms.
+textual.screen.UPDATE_PERIOD = 1 / 120  # type: ignore[misc]
 
 
 @dataclass
