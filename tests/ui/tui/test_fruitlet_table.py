@@ -70,6 +70,22 @@ def test_each_rate_is_judged_by_the_cutoff(
         drive(size, script)
 
 
+def test_walk_is_drawn_before_its_cutoff_is_requested(tmp_path: Path) -> None:
+    """The thread that tracks the block would delay the screen."""
+    state = verdict(tmp_path, Status.ACCEPT)
+
+    async def script(driven: AppDriver) -> None:
+        screen = driven.app.screen
+        assert isinstance(screen, WalkScreen)
+        with patch.object(screen, "request_cutoff") as request_cutoff:
+            screen.show(state)
+            request_cutoff.assert_not_called()
+            await driven.settle()
+            request_cutoff.assert_called_once_with(state, state.day)
+
+    drive(LARGE, script)
+
+
 def test_route_judges_the_selected_clusters_rates(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(cluster.state)
