@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from benchmarks.camera_walk import APP_CPU, LIST, Driver, Loop, compare_loops
 from benchmarks.checkouts import CURRENT, Checkout, extract_commit, measure_by_turns
+from benchmarks.demo_walk import MEMORY, MEMORY_GROWTH, summarize_memory
 from benchmarks.figures import Figure, Outcome, Run
 
 from fieldcam.errors import InputError
@@ -78,3 +79,12 @@ def test_base_runs_its_own_code_and_workloads(tmp_path: Path) -> None:
 def test_missing_base_gets_a_remedy(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="git fetch --unshallow"):
         extract_commit("0123456789", tmp_path / "base")
+
+
+@pytest.mark.parametrize("peak_index", [1, 9], ids=["early", "late"])
+def test_brief_peak_does_not_change_the_growth_of_memory(peak_index: int) -> None:
+    samples_mb = [[1000.0 + 10 * index] * 5 for index in range(10)]
+    samples_mb[peak_index].append(1150.0)
+    run = summarize_memory(samples_mb)
+    assert run[MEMORY_GROWTH] == 80
+    assert run[MEMORY] == (1150 if peak_index == 1 else 1040)

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from select import select
+from statistics import median
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 from typing import Any
@@ -132,8 +133,8 @@ def run_long_walk(folder: Path) -> None:
 
 
 def measure_memory() -> Run:
-    """Analyze 1,000 views, and compare the peak memory of the first 200 with that of the last."""
-    peaks_mb = [0.0] * 10
+    """Analyze 1,000 views, and measure the memory of all processes once a second."""
+    samples_mb: list[list[float]] = [[] for _ in range(10)]
     views = 0
     checked_s = 0.0
     with TemporaryDirectory() as name:
@@ -148,11 +149,19 @@ def measure_memory() -> Run:
                     continue
                 checked_s = monotonic()
                 assert app.status() != psutil.STATUS_ZOMBIE, "The walk has ended early."
-                used_mb = measure_resident_mb(app)
-                peaks_mb[views // 100] = max(peaks_mb[views // 100], used_mb)
+                samples_mb[views // 100].append(measure_resident_mb(app))
                 views = (folder / "log").read_text().count('"VerdictReady"')
+    return summarize_memory(samples_mb)
+
+
+def summarize_memory(samples_mb: list[list[float]]) -> Run:
+    """Return the growth and the peak, given the samples during each 100 views."""
+    medians_mb = [median(samples) for samples in samples_mb]
+    peaks_mb = [max(samples) for samples in samples_mb]
+    sys.stderr.write(f"Median of each 100 views, in MB: {list(map(round, medians_mb))}\n")
     sys.stderr.write(f"Peak of each 100 views, in MB: {list(map(round, peaks_mb))}\n")
-    return {MEMORY_GROWTH: max(peaks_mb[-2:]) - max(peaks_mb[:2]), MEMORY: max(peaks_mb[:5])}
+    # A brief peak is sampled only by chance. It would hide a leak if early, and fake one if late.
+    return {MEMORY_GROWTH: medians_mb[-1] - medians_mb[1], MEMORY: max(peaks_mb[:5])}
 
 
 def measure_resident_mb(app: psutil.Process) -> float:
