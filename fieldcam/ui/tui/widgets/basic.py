@@ -70,6 +70,8 @@ class PlainText(Static):
         """Replace the content if it has changed."""
         if content == self.content:
             return
+        # Textual keeps this if a layout is pending, even if it was measured with the last content.
+        self._box_model_cache.clear()
         if not layout or not self.styles.auto_dimensions:
             super().update(content, layout=False)
         elif self.styles.is_auto_width or not self.size.width:
