@@ -66,7 +66,9 @@ class WalkApp(BaseApp[None]):
 
     @property
     def mounted_screens(self) -> list[FullScreen]:
-        """The open screens that have widgets. A screen opened during shutdown has none."""
+        """The open screens that have their widgets. During shutdown, any widget may be gone."""
+        if not self.is_running:
+            return []
         screens = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
         return [screen for screen in screens if screen.is_mounted and screen.children]
 
@@ -80,7 +82,7 @@ class WalkApp(BaseApp[None]):
     def _show_frame(self) -> None:
         frame = self._frame
         self._frame = None
-        if frame is not None and self.screen_stack and isinstance(self.screen, WalkScreen):
+        if frame is not None and self.mounted_screens and isinstance(self.screen, WalkScreen):
             self.screen.show_preview(frame)
 
     def _handle_walk_message(self, event: messages.Message) -> None:
