@@ -160,7 +160,7 @@ def summarize_memory(samples_mb: list[list[float]]) -> Run:
     peaks_mb = [max(samples) for samples in samples_mb]
     sys.stderr.write(f"Median of each 100 views, in MB: {list(map(round, medians_mb))}\n")
     sys.stderr.write(f"Peak of each 100 views, in MB: {list(map(round, peaks_mb))}\n")
-    # A brief peak is sampled only by chance. It would hide a leak if early, and fake one if late.
+    # Growth uses the medians, because whether a brief peak is sampled is a matter of chance.
     return {MEMORY_GROWTH: medians_mb[-1] - medians_mb[1], MEMORY: max(peaks_mb[:5])}
 
 

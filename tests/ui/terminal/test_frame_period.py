@@ -6,7 +6,7 @@ from fieldcam.ui.terminal.base_app import BaseApp
 
 
 def test_screen_is_idle_for_at_most_17_ms_before_a_redraw() -> None:
-    """The timer can wait two periods. A measured delay would depend on the machine's load."""
+    """Check twice the timer's period, because a measured delay would depend on the load."""
 
     async def read_period_s() -> float:
         app = BaseApp[None]()

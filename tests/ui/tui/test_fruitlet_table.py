@@ -71,7 +71,7 @@ def test_each_rate_is_judged_by_the_cutoff(
 
 
 def test_walk_is_drawn_before_its_cutoff_is_requested(tmp_path: Path) -> None:
-    """The thread that tracks the block would delay the screen."""
+    """Check the order, because computing the cutoff first would delay the screen."""
     state = verdict(tmp_path, Status.ACCEPT)
 
     async def script(driven: AppDriver) -> None:

@@ -70,7 +70,7 @@ class PlainText(Static):
         """Replace the content if it has changed."""
         if content == self.content:
             return
-        # Textual keeps this if a layout is pending, even if it was measured with the last content.
+        # While a layout is pending, Textual would keep the size that it cached for the old text.
         self._box_model_cache.clear()
         if not layout or not self.styles.auto_dimensions:
             super().update(content, layout=False)
