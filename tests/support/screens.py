@@ -174,6 +174,9 @@ class AppDriver:
 
     async def click(self, widget: str | Widget, offset: tuple[int, int] = (0, 0)) -> None:
         """Click a widget, and wait for the effects."""
+        # Textual ignores a click on a button that is still lit from the last one.
+        while self.app.screen.query("Button.-active"):
+            await self.pilot.pause(0.01)
         assert await self.pilot.click(widget, offset), f"{widget} is covered"
         await self.settle()
 
