@@ -326,6 +326,7 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
     """
     bearing = 0
     scanned = 0
+    not_seen = 0
     rows = _Rows()
     for tag_id in forecast.baseline.clusters:
         lists = season.load_lists(tag_id).by_day
@@ -338,6 +339,7 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
         if last_day < forecast.end.first or last_day == min(lists):
             continue
         scanned += 1
+        not_seen += sum(row.presence == "not_seen" for row in lists[last_day].fruitlets)
         rates = {row.fruitlet.fruitlet: row.rate_mm_per_day for row in forecast.by_tag[tag_id]}
         for row in lists[last_day].fruitlets:
             if row.presence not in PRESENT:
@@ -353,6 +355,8 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
     most = rows.growing + rows.uncertain + rows.unrated
     if forecast.tally is None and (scanned < bearing or most > rows.growing):
         return  # Calipers estimate a skipped cluster from its earlier sizes.
+    if forecast.tally is None:
+        most += not_seen  # They also give a hidden fruitlet a chance to persist.
     assert forecast.fruit_per_tree is not None
     per_fruit = BLOOM_CLUSTERS * bearing / scanned / len(forecast.baseline.clusters)
     persisting = round(forecast.fruit_per_tree / per_fruit, 6)
