@@ -322,7 +322,7 @@ class _Rows:
 def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast) -> None:
     """Check that the crop load is the mean of the listed fruit that really grows.
 
-    Only the choice of the sample and of the last visit is taken from the forecast.
+    Only the choice of the sample and of the two visits is taken from the forecast.
     """
     bearing = 0
     scanned = 0
@@ -331,13 +331,15 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
     for tag_id in forecast.baseline.clusters:
         lists = season.load_lists(tag_id).by_day
         last_day = max(day for day in lists if day <= forecast.end.days[-1])
+        # Two visits may share a day, on which a cluster that was put off got its earlier scan.
+        is_put_off = last_day in (min(lists), *forecast.start.days_of.get(tag_id, ()))
+        if last_day < forecast.end.first or is_put_off:
+            bearing += bool(lists[last_day].present)
+            continue
         earlier = [listed for day, listed in lists.items() if day < forecast.end.get_day(tag_id)]
         if not (lists[last_day].present or (earlier and earlier[-1].present)):
             continue  # It was bare before, and so needed no scan.
         bearing += 1
-        # Two visits may share a day, on which a cluster that was put off got only its first scan.
-        if last_day < forecast.end.first or last_day == min(lists):
-            continue
         scanned += 1
         not_seen += sum(row.presence == "not_seen" for row in lists[last_day].fruitlets)
         rates = {row.fruitlet.fruitlet: row.rate_mm_per_day for row in forecast.by_tag[tag_id]}
