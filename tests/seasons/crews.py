@@ -656,7 +656,10 @@ class WalkingCrew(Crew):
         self._aim(self.look(tag_id))
         self.walk.play(self.walk.hand.swing(20, 0.5), self.walk.hand.stay())
         self.walk.deliver_results()
-        self._confirm(self.open_check(tag_id, is_at_tree=True), tag_id)
+        check = self.open_check(tag_id, is_at_tree=True)
+        for _ in range(MAX_CONFIRMATIONS):  # Questions about earlier visits come first.
+            if not check.listed.is_confirmed:
+                self._confirm(check, tag_id)
         self.expect_good_loop(tag_id)
         self.answer_or_postpone(tag_id)
 
