@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
-from statistics import median
+from statistics import fmean, median
 
 from fieldcam._util.limits import MAX_FRUITS
 from fieldcam._util.text import format_count
@@ -20,6 +20,8 @@ SIZES_MM = (1.0, 90.0)
 """No apple is outside this range before harvest, but typos and codes such as 99 are."""
 MIN_MEDIAN_MM = 3.5
 """If a day's median is below this, its sizes are probably in centimeters."""
+MAX_UNNAMED = 8
+"""A cluster has up to about seven flowers. More sizes than this are accepted only with names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,7 +116,7 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
     if len({fruit.source for fruit in sizes}) > 1:
         message = f"{name} mixes camera and caliper sizes, which have different errors."
         problems.add(InputError(message, "Put them into separate tables."))
-    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
+    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes), *_extra_sizes(sizes))
     return [
         replace(fruit, diameter_mm=None, presence=Presence.NOT_SEEN)
         if is_impossible(fruit.diameter_mm)
@@ -178,6 +180,26 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
                 "" if fruitlet.tree else 'If a column names the tree, pass --role "column A=tree".',
             )
         locations[key] = fruitlet.location
+
+
+def _extra_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
+    """Yield errors for repeated rows and averages among unnamed fruit, which would count too."""
+    groups: dict[tuple[str, int, date], list[FruitOnDay]] = {}
+    for fruit in sizes:
+        if fruit.diameter_mm and not fruit.fruit:
+            groups.setdefault((fruit.tree, fruit.cluster, fruit.day), []).append(fruit)
+    remedy = "Delete the rows that are not fruitlets of this cluster, or number the fruitlets."
+    averages = []
+    for *others, last in groups.values():
+        others_mm = [fruit.diameter_mm or 0.0 for fruit in others]
+        if len(others) >= MAX_UNNAMED:
+            message = f"cluster {last.cluster} has {len(others) + 1} sizes on {last.day}."
+            yield InputError(f"{last.location}: {message}", remedy)
+        # An average may be rounded to 0.1 mm.
+        if len(set(others_mm)) > 1 and abs((last.diameter_mm or 0.0) - fmean(others_mm)) < 0.06:
+            averages.append(last)
+    if 2 * len(averages) > len(groups):
+        yield InputError(f"{averages[0].location}: most clusters end with their average.", remedy)
 
 
 def name_by_size_rank(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:

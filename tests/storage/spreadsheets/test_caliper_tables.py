@@ -908,6 +908,31 @@ def test_wide_table_without_fruit_names_is_matched_by_size_order(
     assert any("size order" in note for note in table.notes)
 
 
+UNNAMED_ROWS = "17,7.8,11.4\n17,7.5,9.6\n17,6.3,8.0\n17,6.2,6.9\n17,5.2,5.6\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "location"),
+    [
+        (UNNAMED_ROWS * 2, "line 11"),
+        (UNNAMED_ROWS + "18,8.7,10.9\n" + UNNAMED_ROWS, "line 12"),
+        (UNNAMED_ROWS + ",6.6,8.3\n18,8.7,10.9\n18,8.0,8.5\n18,7.2,\n,8.0,9.7\n", "line 7"),
+    ],
+    ids=["repeated", "pasted at the end", "averages"],
+)
+def test_extra_rows_are_not_taken_for_unnamed_fruit(
+    tmp_path: Path, text: str, location: str
+) -> None:
+    with pytest.raises(InputError, match=location):
+        read(tmp_path, "cluster,2026-05-10,2026-05-14\n" + text)
+
+
+def test_one_unnamed_fruit_may_have_the_mean_size_of_its_cluster(tmp_path: Path) -> None:
+    rows = UNNAMED_ROWS + "17,6.6,8.3\n" + UNNAMED_ROWS.replace("17,", "18,")
+    table = read(tmp_path, "cluster,2026-05-10,2026-05-14\n" + rows)
+    assert len(table.record.fruitlets) == 11
+
+
 @pytest.mark.parametrize(("prefix", "key_chars"), [("", 8), ("uuid:", 36)])
 @pytest.mark.parametrize(
     "stamped", ["SubmissionDate", "start", "Timestamp", "Completion time", "created_at", "EditDate"]
