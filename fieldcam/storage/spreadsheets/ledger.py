@@ -48,7 +48,7 @@ SUMMARY = re.compile(
 )
 _NUMBER = re.compile(r"([+-]?\d{1,9}(?:[.,]\d+)?)\s?(?:mm)?", re.IGNORECASE)
 _ANY_NUMBER = re.compile(r"(?<![\w.,-])-?\d{1,3}(?:[.,]\d+)?(?![\d:-]|st|nd|rd|th)")
-_IDENTIFIER = re.compile(r"[\w-]{12,}|\b[0-9a-f]{8,}\b")
+_IDENTIFIER = re.compile(r"[\w-]{12,}|\b[0-9a-f]{8,}\b", re.IGNORECASE)
 """A word that is too long to be a size with its unit, such as a UUID or a hexadecimal key."""
 _NOT_A_SIZE = re.compile(
     r"%|/ ?day|growth|rate|diff|change|gain|increase|delta|temp|time|lat\b|lon|gps|(?:\b|_)id\b",

@@ -933,6 +933,15 @@ def test_one_unnamed_fruit_may_have_the_mean_size_of_its_cluster(tmp_path: Path)
     assert len(table.record.fruitlets) == 11
 
 
+def test_uppercase_keys_of_a_form_are_not_taken_for_sizes(tmp_path: Path) -> None:
+    lines = ["Key,date,cluster,fl1,fl2"]
+    for index in range(80):
+        key = sha256(bytes([index])).hexdigest()[:8].upper()
+        day, size_mm = ((FIRST, 7.5), (SECOND, 9.5))[index // 40]
+        lines.append(f"{key},{day},{index % 40},{size_mm},6.1")
+    assert len(read(tmp_path, "\n".join(lines)).record.fruitlets) == 80
+
+
 @pytest.mark.parametrize(("prefix", "key_chars"), [("", 8), ("uuid:", 36)])
 @pytest.mark.parametrize(
     "stamped", ["SubmissionDate", "start", "Timestamp", "Completion time", "created_at", "EditDate"]
