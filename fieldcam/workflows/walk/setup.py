@@ -359,8 +359,8 @@ class WalkSetup:
             return None  # Simulated dates do not come from the clock.
         day = self.today()
         walked = list(self._load_season().visits)
-        if day in walked:  # Returning to an existing visit is no sign of a clock that ran back.
-            return format_clock_warning(day, ())
+        if day in walked:  # Then only a later walk, and no other visit, casts doubt on the clock.
+            walked = []
         if (last := find_last_walk(self._store)) is not None:  # It may be of another block.
             walked.append(self._store.load_season(last.block).days[last.visit])
         return format_clock_warning(day, walked)

@@ -125,6 +125,16 @@ def test_date_before_last_visit_needs_confirmation(dated: DatedSetup, north: Wal
     assert setup.get_clock_warning() is None and dated.reload().visit is not None
 
 
+def test_stopped_clock_does_not_reopen_an_earlier_visit(
+    dated: DatedSetup, north: WalkSetup
+) -> None:
+    north.open_visit(FIRST_DAY)
+    north.open_visit(FIRST_DAY + timedelta(days=4))  # The operator typed this date.
+    setup = dated.reload()
+    assert setup.visit is None
+    assert setup.get_clock_warning() is not None
+
+
 @pytest.mark.parametrize("day", [date(2000, 1, 1), date(1970, 1, 1), date(2026, 4, 30)])
 def test_date_before_release_needs_confirmation(
     dated: DatedSetup, north: WalkSetup, day: date
