@@ -21,7 +21,7 @@ from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Setting
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import YesNoDialog
+from fieldcam.ui.tui.dialogs.basic import FormDialog, YesNoDialog
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text.setup import Subject
@@ -539,6 +539,23 @@ def test_growth_within_a_visit_asks_once_for_the_date(
     drive(SMALL, script, setup=north)
     assert discard.call_count == is_wrong
     assert (date(2026, 5, 27) in store.choose_season("North").visits) == is_wrong
+
+
+@pytest.mark.parametrize("typed", ["2026-05-12", "2062-05-27"])
+def test_impossible_date_after_growth_discards_nothing(
+    north: WalkSetup, store: Store, typed: str
+) -> None:
+    discard = Mock()
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(GrowthFound(11, FIRST_DAY, 3.2, discard))
+        await driven.press("y")
+        await driven.type(typed)
+        assert isinstance(driven.app.screen, FormDialog)
+
+    drive(SMALL, script, setup=north)
+    discard.assert_not_called()
+    assert date.fromisoformat(typed) not in store.choose_season("North").visits
 
 
 def test_walk_past_its_date_needs_confirmation(

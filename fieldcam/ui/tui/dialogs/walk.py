@@ -8,7 +8,8 @@ from typing import ClassVar
 from textual.app import App
 from textual.binding import Binding, BindingType
 
-from fieldcam.errors import StorageError
+from fieldcam.errors import InputError, StorageError
+from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.foreign_tags import ForeignTag
@@ -219,7 +220,16 @@ class DatePrompts:
 
         def answered(is_wrong: bool | None) -> None:
             if is_wrong:
-                self._ask_for_today(given)
+                self._ask_for_today(parse_later_day, given)
+
+        def parse_later_day(text: str) -> date:
+            day = answers.parse_day(text)
+            if not growth.day <= day <= growth.day + MAX_SEASON:
+                raise InputError(
+                    f"Today must follow {format_day(growth.day)} in the same season.",
+                    _format_correction_hint(),
+                )
+            return day
 
         def given(day: date | None) -> None:
             if day is None:
@@ -239,9 +249,10 @@ class DatePrompts:
         self._announce(Notice(question, bad=True, tune=Tune.QUESTION, speech="check the date"))
         self._app.push_screen(YesNoDialog(question), answered)
 
-    def _ask_for_today(self, given: Callable[[date | None], None]) -> None:
-        form = FormDialog("What is today's date?", [DATE_FIELD], answers.parse_day)
-        self._app.push_screen(form, given)
+    def _ask_for_today(
+        self, parse: Callable[[str], date], given: Callable[[date | None], None]
+    ) -> None:
+        self._app.push_screen(FormDialog("What is today's date?", [DATE_FIELD], parse), given)
 
     def _ask_about_date(self) -> None:
         """Open today's visit, first asking for the right date if the clock is implausible.
@@ -254,7 +265,7 @@ class DatePrompts:
             if yes:
                 self._open_visit(today, None)
             else:
-                self._ask_for_today(given)
+                self._ask_for_today(answers.parse_day, given)
 
         def given(day: date | None) -> None:
             notice = Notice(
