@@ -24,14 +24,15 @@ def explain_import_error(error: BaseException) -> UnsupportedSystemError | None:
     """Return the error for a library that this system cannot load, or None for any other cause."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     callers = [frame.f_globals.get("__name__", "") for frame in reversed(frames)]
+    # The library is the first one whose import was under way, or else the one that failed.
+    loading = (frame for frame in frames if frame.f_code.co_name == "<module>")
+    modules = [frame.f_globals.get("__name__", "") for frame in loading]
     if isinstance(error, ImportError):
-        # The library is the first one whose import was under way, or else the one not found.
-        loading = [frame for frame in frames if frame.f_code.co_name == "<module>"]
-        modules = [*(frame.f_globals["__name__"] for frame in loading), error.name or ""]
-    elif isinstance(error, OSError) and callers[:1] == ["ctypes"]:
-        modules = callers
-    else:
+        modules.append(error.name or "")
+    elif not isinstance(error, OSError):
         return None
+    elif callers[:1] == ["ctypes"]:
+        modules += callers
     packages = (name.partition(".")[0] for name in modules)
     own = {"", "fieldcam", "__main__", *sys.stdlib_module_names}
     library = next((package for package in packages if package not in own), None)

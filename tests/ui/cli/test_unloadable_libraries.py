@@ -22,7 +22,8 @@ class Detector:
     tag_detector_ptr = None
     def __init__(self, **options):
         ctypes.CDLL(__file__)
-"""
+""",
+    "scipy": "raise OSError('[WinError 126] The specified module could not be found')",
 }
 
 
@@ -49,6 +50,7 @@ def test_doctor_prints_all_rows(tmp_path: Path, library: str) -> None:
         ("onnxruntime", ("demo", "--headless")),
         ("av", ("scan", VIDEO, "--phone")),
         ("pupil_apriltags", ("scan", VIDEO, "--phone")),
+        ("scipy", ("demo", "--headless")),
         ("numpy", ("forecast",)),
     ],
 )
