@@ -8,6 +8,7 @@ import shutil
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import asdict, replace
+from importlib import import_module
 from pathlib import Path
 from time import perf_counter, sleep
 from typing import TYPE_CHECKING
@@ -58,6 +59,7 @@ def run_checks(data: Path) -> Iterator[Check]:
     """Run all checks, the quick ones first. One that raises an error is reported as bad."""
     checks: dict[str, Callable[[], Iterable[Check]]] = {
         "machine": lambda: [_check_machine()],
+        "libraries": _check_libraries,
         "clock": lambda: [check_clock()],
         "data folder": lambda: [check_data_folder(data)],
         "disk": lambda: [_check_free_space(data)],
@@ -80,6 +82,13 @@ def _check_machine() -> Check:
     text = f"fieldcam {__version__}, Python {platform.python_version()}, {platform.platform()}"
     known = (platform.system(), platform.machine()) in SUPPORTED_MACHINES
     return Check("machine", Health.GOOD if known else Health.WARNING, text)
+
+
+def _check_libraries() -> Iterator[Check]:
+    """Load the compiled libraries that no other row needs, or raise the loader's error."""
+    for module in ("av", "matplotlib", "scipy.optimize"):
+        import_module(module)
+    yield Check("libraries", Health.GOOD, "PyAV, Matplotlib and SciPy can be loaded")
 
 
 def check_clock() -> Check:

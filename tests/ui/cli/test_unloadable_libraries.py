@@ -35,7 +35,7 @@ def run_without(library: str, folder: Path, *argv: object) -> subprocess.Complet
     return subprocess.run(command, env=environment, capture_output=True, text=True)
 
 
-@pytest.mark.parametrize("library", ["onnxruntime", "cv2", "pupil_apriltags"])
+@pytest.mark.parametrize("library", ["onnxruntime", "cv2", "pupil_apriltags", "av", "scipy"])
 def test_doctor_prints_all_rows(tmp_path: Path, library: str) -> None:
     checks = json.loads(run_without(library, tmp_path, "doctor", "--json").stdout)["checks"]
     assert {"machine", "data folder", "calibration", "sleep"} <= {row["name"] for row in checks}
