@@ -135,7 +135,7 @@ def _run_season(
             partial(run_demo, path, resolve_data_path(data), is_season=True, viewfinder=viewfinder)
         )
         return
-    command = f"fieldcam --data {quote(str(path))} growth"
+    command = f"fieldcam --data {quote(str(path))} forecast"
     line = f"The season is in {path}. For its forecast, run: {command}"
     emit_either(as_json, {"simulated": True, "data": str(path)}, [line])
 

@@ -145,6 +145,8 @@ def test_season_without_a_terminal_names_its_folder(
     folder = copytree(walked_demo.folder, tmp_path / "season")
     assert main(["--data", str(folder), "demo", "--season", "--json"]) == ExitCode.OK
     assert json.loads(capsys.readouterr().out) == {"simulated": True, "data": str(folder)}
+    assert main(["--data", str(folder), "demo", "--season"]) == ExitCode.OK
+    assert capsys.readouterr().out.endswith(" forecast\n")
     assert main(["--data", str(folder), "verify"]) == ExitCode.OK
     assert main(["--data", str(tmp_path), "demo", "--season", "--json"]) == ExitCode.BAD_INPUT
 
