@@ -183,7 +183,7 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
 
 
 def _extra_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
-    """Yield errors for repeated rows and averages among unnamed fruit, which would count too."""
+    """Yield errors for repeated rows and averages that would be counted as unnamed fruitlets."""
     groups: dict[tuple[str, int, date], list[FruitOnDay]] = {}
     for fruit in sizes:
         if fruit.diameter_mm and not fruit.fruit:

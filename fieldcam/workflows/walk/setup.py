@@ -359,7 +359,7 @@ class WalkSetup:
             return None  # Simulated dates do not come from the clock.
         day = self.today()
         walked = list(self._load_season().visits)
-        if day in walked:  # Then only a later walk, and no other visit, casts doubt on the clock.
+        if day in walked:  # When a visit is resumed, compare the clock with the last walk only.
             walked = []
         if (last := find_last_walk(self._store)) is not None:  # It may be of another block.
             walked.append(self._store.load_season(last.block).days[last.visit])
