@@ -4,7 +4,8 @@ import matplotlib.pyplot as plt
 
 import fieldcam
 
-forecast = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
+calipers = fieldcam.read_calipers("gala.csv")
+forecast = calipers.forecast(bloom_clusters=70, target=110, sprayed=[])  # No thinner so far.
 print(forecast)
 print(forecast.recommendation.reason)
 

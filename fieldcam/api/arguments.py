@@ -16,6 +16,7 @@ import numpy as np
 
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions, Question
+from fieldcam.types import SprayRecord
 from fieldcam.types.results import (
     PointPx,
     SpanPx,
@@ -131,6 +132,13 @@ def check_days(name: str, values: object) -> Sequence[date]:
     """Return a list of dates; a single date counts as a list of one."""
     days = values if isinstance(values, Iterable) and not isinstance(values, str) else [values]
     return [check_day(name, day) for day in days]
+
+
+def check_sprays(sprayed: object) -> list[SprayRecord] | None:
+    """Return the sprays on the days in `sprayed`, passing None through."""
+    if sprayed is None:
+        return None
+    return [SprayRecord(day) for day in check_days("sprayed", sprayed)]
 
 
 def check_interval(start: object, end: object) -> tuple[date | None, date | None]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
@@ -15,6 +15,7 @@ from fieldcam.api.arguments import (
     check_choice,
     check_interval,
     check_path,
+    check_sprays,
     to_plain,
 )
 from fieldcam.api.forecasts import Forecast
@@ -53,6 +54,7 @@ class Block:
         start: Day | None = None,
         end: Day | None = None,
         baseline: Day | None = None,
+        sprayed: Iterable[Day] | None = None,
         answers: Mapping[str, str] | None = None,
         associate: str | None = None,
         same_day: str | None = None,
@@ -66,6 +68,8 @@ class Block:
             end: The later visit. By default, the newest.
             baseline: The visit whose clusters are counted. By default, the first that was not cut
                 short.
+            sprayed: The dates of thinning sprays besides the stored ones, or [] if there was no
+                other. They are not stored.
             answers: Answers to questions about the data, such as {"skipped": "none"}. They are
                 named like the options of `fieldcam forecast`.
             associate: How to match fruitlets between captures: "geometry" (the default), "paper"
@@ -86,6 +90,7 @@ class Block:
             self._folder.store.load_season(self._id),
             check_interval(start, end),
             check_assumptions(answers, baseline),
+            sprays=check_sprays(sprayed),
             method=check_choice("associate", associate or Association.GEOMETRY, Association),
             size_rule=None if same_day is None else check_choice("same_day", same_day, SizeRule),
             with_strips=photos,

@@ -17,10 +17,10 @@ from fieldcam.api.arguments import (
     check_interval,
     check_optional,
     check_path,
+    check_sprays,
     to_plain,
 )
 from fieldcam.errors import InputError
-from fieldcam.types import SprayRecord
 
 if TYPE_CHECKING:
     from fieldcam.report.summary import ForecastSummary
@@ -36,7 +36,7 @@ class Recommendation:
     reason: str
     """What to do, or what would allow a recommendation."""
     condition: str | None = None
-    """Set for thinning without a spray date, as in "if you have not sprayed since May 13"."""
+    """Set for a heavy crop whose last spray is unknown: "if you have not sprayed since May 13"."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -147,7 +147,7 @@ class Calipers:
         target: float | None = None,
         start: Day | None = None,
         end: Day | None = None,
-        sprayed: Iterable[Day] = (),
+        sprayed: Iterable[Day] | None = None,
         trunk_girth_mm: float | None = None,
         per_cm2: float | None = None,
         baseline: Day | None = None,
@@ -161,7 +161,8 @@ class Calipers:
             target: The target crop load in fruit per tree; needed for a recommendation.
             start: The earlier visit. By default, the latest one at least three days before `end`.
             end: The later visit. By default, the newest.
-            sprayed: The dates of thinning sprays.
+            sprayed: The dates of thinning sprays, or [] if there was none. Without it, a heavy crop
+                gets no advice to thin again.
             trunk_girth_mm: The circumference of the average trunk.
             per_cm2: The target in fruit per cm² of trunk cross-section, if `target` is not given.
             baseline: The visit whose clusters are counted. By default, the first that was not cut
@@ -176,7 +177,7 @@ class Calipers:
         Examples:
             >>> import fieldcam
             >>> calipers = fieldcam.read_calipers("gala.csv")
-            >>> forecast = calipers.forecast(bloom_clusters=70, target=110)
+            >>> forecast = calipers.forecast(bloom_clusters=70, target=110, sprayed=[])
             >>> forecast
             <Forecast thin_again, set 47%, 162 fruit/tree>
             >>> forecast.recommendation.code
@@ -200,7 +201,7 @@ class Calipers:
                 )
             fruit = fruit or round(check_load(density) * area_cm2)
         plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2)
-        sprays = [SprayRecord(day) for day in check_days("sprayed", sprayed)]
+        sprays = check_sprays(sprayed)
         table = self._table.ignore_unread() if ignore_unread else self._table
         between = check_interval(start, end)
         assumptions = check_assumptions(answers, baseline, table.assumptions)

@@ -23,6 +23,8 @@ class Question(StrEnum):
     ODD_TREES = "odd-trees"
     EMPTY_SCANS = "empty-scans"
     DIFFERENCE = "difference"
+    ODD_CLUSTERS = "odd-clusters"
+    RECORDS = "records"
 
     @property
     def answers(self) -> "dict[str, Assumption]":
@@ -63,6 +65,11 @@ class Assumption(Enum):
     DIFFERENCE_NONE = Question.DIFFERENCE, "none"
     """None of the fruitlets by which the counts differ from the lists would set."""
     DIFFERENCE_AVERAGE = Question.DIFFERENCE, "average"
+    ODD_CLUSTERS_KEEP = Question.ODD_CLUSTERS, "keep"
+    ODD_CLUSTERS_EXCLUDE = Question.ODD_CLUSTERS, "exclude"
+    RECORDS_WAIT = Question.RECORDS, "wait"
+    """A lost or disputed record may be a spray, a setting or a date, so the advice waits."""
+    RECORDS_IGNORE = Question.RECORDS, "ignore"
 
     def __init__(self, question: Question, answer: str) -> None:
         self.question = question
@@ -78,6 +85,11 @@ class Choice:
     """The other plausible answers."""
     count: int
     """The number of cells, fruitlets, clusters or trees concerned."""
+
+    @property
+    def plausible(self) -> tuple[Assumption, ...]:
+        """The chosen answer, followed by the alternatives."""
+        return self.chosen, *self.alternatives
 
 
 @dataclass(frozen=True, slots=True)

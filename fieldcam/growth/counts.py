@@ -1,21 +1,26 @@
-"""Counts by eye, which check a camera's lists. They do not move the estimate.
+"""How many fruitlets a camera's lists may lack, by the counts at the tree.
 
 The app chooses clusters to count at random, and compares the counts with what the camera listed
-unaided. If the two clearly differ, their ratio estimates the error of the lists that nobody counted
-(a ratio estimator; Cochran 1977, chapter 6). A count does not say whether the missed or false
-fruitlets would set, so the forecast treats that as an open question.
+unaided. Their ratio estimates the error of the lists that nobody counted (Cochran 1977, chapter 6).
+It is computed twice, each time with a few imaginary rows from one of the worst plausible cameras
+(Walley 1996). Those decide alone until somebody counts, and lose weight with each count.
+
+Counts do not move the estimate, because they don't say whether the missed or false fruitlets would
+set. The forecast treats that as an open question.
 """
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-
-import numpy as np
+from dataclasses import dataclass
 
 from fieldcam.types import ClusterCount
 
-MIN_CHECKED_CLUSTERS = 15
-"""In simulated blocks, the ratio from ten clusters added more error than it removed."""
+MAX_MISSED = 0.3
+"""The fraction of the fruitlets that a camera may miss. On unseen real frames, ours missed 24%."""
+MAX_FALSE = 0.05
+"""The fraction of the rows that may be false: 4% on rendered loops, and 5% on real frames."""
+PRIOR_ROWS = 10
+"""The worst plausible cameras weigh as much as this many counted rows."""
 DIFFERENCE_SE = 2.0
 """Counts and lists differ if their sums are more than this many standard errors apart."""
 
@@ -38,24 +43,21 @@ class CountCheck:
     clusters: int
     counted: int
     listed: int
-    standard_error: float | None = None
-    """That of `counted - listed`, or None if too few clusters were counted for a check."""
-    unrepaired: int = 0
+    standard_error: float | None
+    """That of `counted - listed`, or None without a count."""
+    is_different: bool
+    """Whether the counts differ from the unaided lists by more than chance."""
+    unrepaired: int
     """The fruitlets that all lists still lack, if the counts differ. A surplus is negative."""
-    unrepaired_se: float = 0.0
-    """The standard error of that estimate."""
+    unrepaired_limits: tuple[float, float]
+    """The fruitlets that they lack with the most false rows, and with the most misses."""
+    unrepaired_se: float
+    """The standard error of each limit."""
 
     @property
     def ratio(self) -> float | None:
-        """The counted fruitlets per listed one, or None without a check."""
-        return None if self.standard_error is None else self.counted / self.listed
-
-    @property
-    def is_different(self) -> bool:
-        """Whether the counts differ from the unaided lists by more than chance."""
-        if self.standard_error is None:
-            return False
-        return abs(self.counted - self.listed) > DIFFERENCE_SE * self.standard_error
+        """The counted fruitlets per listed one, or None if there is none."""
+        return self.counted / self.listed if self.listed else None
 
 
 def check_counts(clusters: Sequence[ScannedCluster]) -> CountCheck:
@@ -65,22 +67,34 @@ def check_counts(clusters: Sequence[ScannedCluster]) -> CountCheck:
         for cluster in clusters
         if cluster.count is not None and cluster.count.is_chosen
     ]
-    counted, listed = np.array(sample, int).reshape(-1, 2).T
-    check = CountCheck(len(sample), int(counted.sum()), int(listed.sum()))
-    if check.clusters < MIN_CHECKED_CLUSTERS or not check.listed:
-        return check
-    unsampled_fraction = 1 - len(sample) / len(clusters)
-    standard_error = math.sqrt(np.var(counted - listed, ddof=1) * len(sample) * unsampled_fraction)
-    check = replace(check, standard_error=standard_error)
-    if not check.is_different:
-        return check
+    counted = sum(count for count, _ in sample)
+    listed = sum(rows for _, rows in sample)
+    # These are not centered, so that a single count, or equal differences, leave some doubt.
+    standard_error = math.hypot(*(count - rows for count, rows in sample))
+    is_different = abs(counted - listed) > DIFFERENCE_SE * standard_error
 
     known = sum(cluster.count.fruitlets - cluster.listed for cluster in clusters if cluster.count)
     uncounted = [cluster for cluster in clusters if cluster.count is None]
-    error_per_row = check.counted / check.listed - 1
-    estimated = error_per_row * sum(cluster.unaided for cluster in uncounted)
-    estimated -= sum(cluster.listed - cluster.unaided for cluster in uncounted)
-    if estimated * error_per_row <= 0:  # More was repaired than the sample suggests.
-        return replace(check, unrepaired=known)
-    total_se = standard_error * sum(cluster.unaided for cluster in clusters) / check.listed
-    return replace(check, unrepaired=round(known + estimated), unrepaired_se=total_se)
+    uncounted_rows = sum(cluster.unaided for cluster in uncounted)
+    added = sum(cluster.listed - cluster.unaided for cluster in uncounted)
+
+    def estimate_lack(ratio: float) -> float:
+        error = (ratio - 1) * uncounted_rows
+        # Repairs can use up an error, but they are no error themselves.
+        return known + min(max(error - added, min(error, 0)), max(error, 0))
+
+    low, high = (
+        estimate_lack((counted + PRIOR_ROWS * worst) / (listed + PRIOR_ROWS))
+        for worst in (1 - MAX_FALSE, 1 / (1 - MAX_MISSED))
+    )
+    extrapolation = uncounted_rows / (listed + PRIOR_ROWS)
+    return CountCheck(
+        clusters=len(sample),
+        counted=counted,
+        listed=listed,
+        standard_error=standard_error if sample else None,
+        is_different=is_different,
+        unrepaired=round(estimate_lack(counted / max(listed, 1))) if is_different else 0,
+        unrepaired_limits=(low, high),
+        unrepaired_se=standard_error * math.sqrt(extrapolation * (1 + extrapolation)),
+    )

@@ -4,7 +4,8 @@ As in Greene et al. 2013 and the paper's "Growth Rate Tracking", a fruitlet pers
 faster than half the mean rate of the block's 20 fastest fruitlets. A fruitlet without a growth rate
 persists as often as others of its size. Of a camera's lists, only the rows that the later visit saw
 on the tree count (`fieldcam.growth.tally`). The same rule gives the estimate from the measured
-rates and, applied to each bootstrap resample, its confidence interval.
+rates and, applied to each bootstrap resample, its confidence interval. That is then widened for the
+variation between trees (`tree_variation`) and for the errors of a camera's lists (`counts`).
 """
 
 import math
@@ -23,6 +24,7 @@ from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
 from fieldcam.growth.blanks import exclude_bare_trees, fill_blanks
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
+from fieldcam.growth.counts import CountCheck
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
 from fieldcam.growth.rates import (
@@ -39,9 +41,14 @@ from fieldcam.growth.sample import UNSEEN_FACTORS, Sample
 from fieldcam.growth.tally import (
     Tally,
     UnratedFruitlets,
-    interpret_empty_scans,
 )
+from fieldcam.growth.tree_variation import SampledCluster, count_trees, draw_tree_errors
 from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
+from fieldcam.growth.unmeasured import (
+    find_passed_over,
+    interpret_empty_scans,
+    interpret_skipped_clusters,
+)
 from fieldcam.growth.visits import (
     MIN_CLUSTERS,
     BlockVisit,
@@ -142,6 +149,8 @@ class Forecast:
     suspect_trees: tuple[str, ...]
     bare_trees: tuple[str, ...]
     """Like `typos` and `suspect_trees`, these are only the ones that were excluded."""
+    passed_over: tuple[int, ...]
+    """The tags that the later visit left out although it measured those around them."""
     _sample: Sample
     _rules: tuple[Assumption, Assumption]
     _difference: Choice
@@ -177,13 +186,32 @@ class Forecast:
         return dict(sorted(clusters.items()))
 
     @cached_property
+    def _judged(self) -> Sequence[SampledCluster]:
+        """The baseline's clusters that have a growth rate or no fruit left."""
+        clusters = []
+        for tag_id in filter(self.baseline.clusters.__contains__, self._sample.tags):
+            fruitlets = self.by_tag[tag_id]
+            is_bare = all(fruitlet.state is FruitletState.FALLEN for fruitlet in fruitlets)
+            if is_bare or any(fruitlet.growth for fruitlet in fruitlets):
+                persisting = math.fsum(fruitlet.persistence or 0.0 for fruitlet in fruitlets)
+                tree = self.block.tree_of.get(tag_id)
+                clusters.append(SampledCluster(tree, persisting, len(fruitlets)))
+        return clusters
+
+    @property
     def judged_clusters(self) -> int:
         """The number of the baseline's clusters that have a growth rate or no fruit left."""
-        return sum(
-            any(fruitlet.growth for fruitlet in self.by_tag[tag])
-            or all(fruitlet.state is FruitletState.FALLEN for fruitlet in self.by_tag[tag])
-            for tag in self.baseline.clusters
-        )
+        return len(self._judged)
+
+    @property
+    def judged_trees(self) -> int | None:
+        """The number of trees that bear those clusters, or None if it is unknown."""
+        return count_trees(self._judged)
+
+    @property
+    def count_check(self) -> CountCheck | None:
+        """The counts against the later visit's lists, or None if no camera made any of them."""
+        return self._sample.count_check
 
     @property
     def cluster_weights(self) -> Mapping[int, float]:
@@ -203,15 +231,10 @@ class Forecast:
             fruitlets = self.by_tag[tag_id]
             persisting += [fruitlet.persistence for fruitlet in fruitlets if fruitlet.persistence]
             initial.append(self.cluster_weights[tag_id] * len(fruitlets))
-        factor, _ = self._weigh_difference(self._difference.chosen)
+        factor = 1.0
+        if self.count_check and self._difference.chosen is Assumption.DIFFERENCE_AVERAGE:
+            factor += self.count_check.unrepaired / max(self._sample.listed, 1)
         return factor * math.fsum(persisting), math.fsum(initial)
-
-    def _weigh_difference(self, answer: Assumption) -> tuple[float, float]:
-        """Return the crop load's factor under an answer on the counts, and its standard error."""
-        tally = self.tally
-        if answer is Assumption.DIFFERENCE_NONE or tally is None or not tally.listed:
-            return 1.0, 0.0
-        return 1 + tally.check.unrepaired / tally.listed, tally.check.unrepaired_se / tally.listed
 
     @cached_property
     def persisting(self) -> float | None:
@@ -232,7 +255,7 @@ class Forecast:
     def tally(self) -> Tally | None:
         """How the lists add up, or None unless the later visit was mostly by camera."""
         sample = self._sample
-        if sample.count_check is None:
+        if sample.count_check is None or not sample.later_source.is_camera:
             return None
         is_counted = sample.cluster_weights[sample.cluster] > 0
         is_setting = np.zeros(len(sample.fruitlets), bool)
@@ -252,7 +275,7 @@ class Forecast:
                     )
                 )
         return Tally(
-            listed=int(is_counted[sample.is_present].sum()),
+            listed=sample.listed,
             rated=int(is_counted[sample.is_rated].sum()),
             setting=int(is_counted[is_setting].sum()),
             unrated=tuple(group for group in unrated if group.count),
@@ -270,7 +293,8 @@ class Forecast:
         return min(100 * self.persisting / self.initial, 100.0)  # Counts can exceed the rows.
 
     @cached_property
-    def _resampled(self) -> tuple[Floats, Floats]:
+    def _resampled_clusters(self) -> tuple[Floats, Floats]:
+        """The (R,) bootstrap values of the set (%) and the fruit per cluster, on these trees."""
         sets_pct, per_cluster = self._sample.resample(*self._rules)
         if self.block.table.is_numbered:
             return sets_pct, per_cluster
@@ -278,21 +302,48 @@ class Forecast:
         factors = np.minimum(factors, 100 / np.maximum(sets_pct, 1.0))
         return sets_pct * factors, per_cluster * factors
 
+    @cached_property
+    def _resampled(self) -> tuple[Floats, Floats]:
+        """The same values for the whole block."""
+        sets_pct, per_cluster = self._resampled_clusters
+        rng = np.random.default_rng(bootstrap.SEED + 3)
+        set_errors_pct, fruit_errors = draw_tree_errors(rng, self._judged, len(sets_pct))
+        return (sets_pct + set_errors_pct).clip(min=0), (per_cluster + fruit_errors).clip(min=0)
+
+    @property
+    def tree_variance_fraction(self) -> float:
+        """The part of the crop load's variance that only more trees can reduce."""
+        on_trees, in_block = (
+            np.ptp(np.quantile(per_cluster, [0.05, 0.95]))
+            for _, per_cluster in (self._resampled_clusters, self._resampled)
+        )
+        return float(1 - (on_trees / in_block) ** 2) if in_block > on_trees else 0.0
+
+    def _list_lacking(self, answer: Assumption) -> list[tuple[float, float]]:
+        """Return the extremes of the fruitlets that the lists lack, with their standard errors."""
+        check = self.count_check
+        if check is None or (check.unrepaired and answer is Assumption.DIFFERENCE_NONE):
+            return [(0.0, 0.0)]
+        extremes = [(lacking, check.unrepaired_se) for lacking in check.unrepaired_limits]
+        return extremes if check.unrepaired else [*extremes, (0.0, 0.0)]
+
     def _compute_interval(
-        self, resampled: Floats, estimate: float, full: float, others: Iterable[Assumption]
+        self, resampled: Floats, estimate: float, full: float, answers: Iterable[Assumption]
     ) -> Interval:
-        """Return a 90% interval that also covers `others`, which are answers about the counts.
+        """Return a 90% interval that holds for each extreme of a camera's misses and false rows.
 
         Args:
             resampled: The (R,) bootstrap values of a figure.
             estimate: The figure under the chosen answer.
             full: What the figure would be if every fruitlet persisted.
-            others: The other answers to cover.
+            answers: The answers about the counts to cover. Without any, the lists are exact.
         """
+        extremes = [extreme for answer in answers for extreme in self._list_lacking(answer)]
         limits: list[float] = []
-        for answer in (self._difference.chosen, *others):
+        for lacking, standard_error in extremes or [(0.0, 0.0)]:
             rng = np.random.default_rng(bootstrap.SEED + 2)
-            factors = rng.normal(*self._weigh_difference(answer), len(resampled)).clip(min=0)
+            drawn = rng.normal(lacking, standard_error, len(resampled))
+            factors = (1 + drawn / max(self._sample.listed, 1)).clip(min=0)
             limits += interval90(resampled * factors, estimate)
         interval = min(limits), max(limits)
         return widen_to_one_cluster(interval, estimate, full, self.judged_clusters)
@@ -302,8 +353,8 @@ class Forecast:
         """The 90% confidence interval of the block's fruit set; None with only one cluster."""
         if self.set_pct is None or self.judged_clusters < 2:
             return None
-        others = self._difference.alternatives
-        low, high = self._compute_interval(self._resampled[0], self.set_pct, 100.0, others)
+        answers = self._difference.plausible
+        low, high = self._compute_interval(self._resampled[0], self.set_pct, 100.0, answers)
         return min(low, 100.0), min(high, 100.0)
 
     @property
@@ -320,7 +371,7 @@ class Forecast:
     @cached_property
     def crop(self) -> CropForecast | None:
         """`fruit_per_tree` with the interval to show, which covers a difference in the counts."""
-        return self._forecast_crop(self._difference.alternatives)
+        return self._forecast_crop(self._difference.plausible)
 
     @cached_property
     def assumed_crop(self) -> CropForecast | None:
@@ -328,16 +379,21 @@ class Forecast:
 
         The wider interval could contain the target although neither interpretation does.
         """
-        return self._forecast_crop(())
+        return self._forecast_crop([self._difference.chosen])
 
-    def _forecast_crop(self, others: Iterable[Assumption]) -> CropForecast | None:
+    @cached_property
+    def listed_crop(self) -> CropForecast | None:
+        """`crop` if a camera's lists were exact, which shows whether counts would help."""
+        return self._forecast_crop([])
+
+    def _forecast_crop(self, answers: Iterable[Assumption]) -> CropForecast | None:
         if self.plan is None or (fruit := self.fruit_per_tree) is None:
             return None
         if self.judged_clusters < 2:
             return CropForecast(self.plan, fruit, None)
         full = self.plan.bloom_clusters * self.initial / self.clusters
         resampled = self.plan.bloom_clusters * self._resampled[1]
-        interval = self._compute_interval(resampled, fruit, full, others)
+        interval = self._compute_interval(resampled, fruit, full, answers)
         return CropForecast.round_outward(self.plan, fruit, interval)
 
 
@@ -364,9 +420,12 @@ def compute_forecast(
     block, bare_trees, bare = exclude_bare_trees(block, assumptions)
     before, after = select_interval(block, start, end, assumptions.baseline)
     baseline = select_baseline(block, before, assumptions.baseline)
-    # Both interpretations of the empty scans must be about the same visits.
+    # A table's blank cells have already raised the question of the skipped clusters.
+    passed_over = [] if observed.table.clusters else find_passed_over(block, baseline, after)
+    measured = block
+    block, skipped = interpret_skipped_clusters(block, passed_over, after, assumptions)
     block, empty = interpret_empty_scans(block, assumptions)
-    if empty.chosen is Assumption.EMPTY_SCANS_BARE:
+    if block is not measured:  # All interpretations must be about the same visits.
         baseline, before, after = (
             extend_visit(block, visit) for visit in (baseline, before, after)
         )
@@ -390,7 +449,7 @@ def compute_forecast(
         [Assumption.DIFFERENCE_NONE, Assumption.DIFFERENCE_AVERAGE],
         abs(sample.count_check.unrepaired) if sample.count_check else 0,
     )
-    all_choices = *choices, empty, bare, suspect, unseen, rule, odd_trees, difference
+    all_choices = *choices, skipped, empty, bare, suspect, unseen, rule, odd_trees, difference
     return Forecast(
         block,
         baseline,
@@ -403,6 +462,7 @@ def compute_forecast(
         tuple(typos),
         tuple(trees),
         tuple(bare_trees),
+        tuple(passed_over),
         sample,
         (rule.chosen, unseen.chosen),
         difference,

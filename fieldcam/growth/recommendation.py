@@ -3,11 +3,12 @@
 The first row that applies decides:
 
 1. There is no bloom count or no target: no recommendation.
-2. The file's unread content could change the advice, the sample is too small, the reference rate is
-   unreliable, or another plausible assumption changes whether to spray: no recommendation.
+2. Unread content or a lost record could change the advice, a date is impossible, the sample is too
+   small, the reference rate is unreliable, or another plausible assumption changes whether to
+   spray: no recommendation.
 3. The last spray has not had time to act: no recommendation.
 4. The 90% confidence interval of the crop load is above the target: thin again, or thin by hand
-   if thinners no longer work.
+   if thinners no longer work. Another spray is advised only once the user has stated the last.
 5. The interval is below the target: do not thin.
 6. The interval contains the target, and its half-width is at most 25% of the target: on target.
 7. The interval is wider: no recommendation.
@@ -16,7 +17,6 @@ Stored blocks and caliper tables both use `recommend`. It returns codes and numb
 `fieldcam.report.growth_text` puts them into words.
 """
 
-import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
@@ -27,6 +27,7 @@ from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY
+from fieldcam.growth.sample_size import MAX_MORE_CLUSTERS, SampleSize, enlarge_sample
 from fieldcam.growth.visits import MAX_SEASON, MIN_DAYS
 from fieldcam.growth.warnings import ForecastWarning, WarningCode
 from fieldcam.types import SprayRecord
@@ -41,8 +42,6 @@ WARM_MM_PER_DAY = 0.7
 VISIT_SLACK_DAYS = 2
 MAX_HALF_WIDTH = 0.25
 """The widest interval that can be called on target, as a fraction of the target."""
-MAX_MORE_CLUSTERS = 400
-"""Measuring more than this takes a day per visit."""
 THINNING_LIMIT_MM = 15.0
 """Thinners other than ethephon have little effect on fruitlets above 15 to 20 mm."""
 SLOWEST_AHEAD_MM_PER_DAY = 0.5
@@ -93,8 +92,7 @@ class CropEvidence:
     crop: CropForecast | None
     """None without a bloom count or without a forecast."""
     set_pct: float | None
-    clusters: int
-    """The number of clusters behind the forecast."""
+    sample: SampleSize
     visits: tuple[date, date]
     rate_mm_per_day: float | None
     """The reference growth rate, if it is known."""
@@ -103,13 +101,18 @@ class CropEvidence:
     obstacles: tuple[ForecastWarning, ...] = ()
     """The reasons why the forecast is unreliable."""
     choices: tuple[Choice, ...] = ()
-    sprays: tuple[SprayRecord, ...] = ()
+    sprays: tuple[SprayRecord, ...] | None = None
+    """None until the user has given a spray, or has said that there was none."""
     today: date | None = None
     """None for a simulated season."""
     is_provisional: bool = False
     """Whether the sizes are from a file whose unread content could change the advice."""
     shown_crop: CropForecast | None = None
     """`crop` with the interval that the user sees, which may also cover other assumptions."""
+    listed_crop: CropForecast | None = None
+    """`crop` if a camera's lists were exact."""
+    counts_due: int = 0
+    """How many more of the clusters that the app chose should be counted at the tree."""
 
     def can_spray_in(self, days: int) -> bool:
         """Return whether thinners work this many days after today or the last visit, if later."""
@@ -131,9 +134,19 @@ class Recommendation:
     """The advice under each of the other plausible assumptions."""
 
     @property
+    def cause(self) -> WarningCode | None:
+        """What prevents a recommendation."""
+        return None if self.obstacle is None else self.obstacle.code
+
+    @property
+    def is_heavy(self) -> bool:
+        """Whether the crop needs thinning, even if the advice waits for the last spray's date."""
+        return self.code.is_thinning or self.cause is WarningCode.UNKNOWN_SPRAY
+
+    @property
     def unless_sprayed_since(self) -> date | None:
-        """The day after which a spray may still be acting, if advice to thin knows of none."""
-        if not self.code.is_thinning or self.evidence.sprays:
+        """The day after which an unknown spray may still be acting on a heavy crop."""
+        if not self.is_heavy or self.evidence.sprays is not None:
             return None
         return _add_days(self.evidence.visits[1], -SPRAY_ACTS_AFTER_DAYS)
 
@@ -153,24 +166,31 @@ def recommend(
 
     def decide_if(*answers: Assumption) -> Recommendation:
         try:
-            return decide(estimate(assumptions.with_answers(*answers)))
+            other = decide(estimate(assumptions.with_answers(*answers)))
         except InputError:
             # A reading of a table that leaves no forecast is not plausible, but bare clusters are.
-            return incomputable if Assumption.EMPTY_SCANS_BARE in answers else best
+            if Assumption.EMPTY_SCANS_BARE in answers:
+                return incomputable
+            other = None
+        is_unsupported = other is None or other.evidence.obstacles
+        if Assumption.ODD_CLUSTERS_EXCLUDE in answers and is_unsupported and has_advice:
+            return incomputable  # The advice rests on the odd clusters.
+        return other or best
 
     def is_decisive(other: Recommendation) -> bool:
-        return other is incomputable or other.code.is_thinning != is_spray
+        return other is incomputable or other.is_heavy != is_spray
 
     def compute_shift(answer: Assumption) -> float:
         return _compute_excess(others[answer]) - _compute_excess(best)
 
     best = decide(estimate(assumptions))
+    has_advice = best.obstacle is None or best.is_heavy
     incomputable = decide(replace(best.evidence, crop=None, shown_crop=None, set_pct=None))
     choices = {choice.chosen.question: choice for choice in best.evidence.choices}
     others = {
         other: decide_if(other) for choice in choices.values() for other in choice.alternatives
     }
-    is_spray = best.code.is_thinning
+    is_spray = best.is_heavy
     # Only a lighter crop can take the spray away, and only a heavier one can add it.
     ranked = sorted(others, key=compute_shift, reverse=not is_spray)
     decisive = [k for k in ranked if is_decisive(others[k])]
@@ -196,26 +216,47 @@ def decide(evidence: CropEvidence) -> Recommendation:
     """Apply the module's decision table to the evidence of one set of assumptions."""
     if (obstacle := next(_find_obstacles(evidence), None)) is not None:
         return Recommendation(RecommendationCode.NONE, evidence, obstacle)
-    crop = evidence.crop
-    assert crop and crop.interval90_fruit and crop.plan.target_fruit  # Otherwise, see above.
-    low, high = crop.interval90_fruit
-    target = crop.plan.target_fruit
-    if low > target and evidence.can_spray_in(0):
-        return Recommendation(RecommendationCode.THIN_AGAIN, evidence)
-    if low > target:
+    assert evidence.crop is not None  # Otherwise, see above.
+    code = _compare_with_target(evidence.crop)
+    if code is RecommendationCode.NONE:
+        return Recommendation(code, evidence, _explain_width(evidence, evidence.crop))
+    if code is RecommendationCode.THIN_AGAIN and not evidence.can_spray_in(0):
         return Recommendation(RecommendationCode.HAND_THIN, evidence)
-    if high < target:
-        return Recommendation(RecommendationCode.DO_NOT_THIN, evidence)
-    half_width = (high - low) / 2
-    allowed = MAX_HALF_WIDTH * target
-    if half_width <= allowed:
-        return Recommendation(RecommendationCode.ON_TARGET, evidence)
-    # The width of the interval shrinks with the square root of the number of clusters.
-    more = 5 * math.ceil(evidence.clusters * ((half_width / allowed) ** 2 - 1) / 5)
-    has_time = evidence.can_spray_in(MIN_DAYS) and more <= MAX_MORE_CLUSTERS
+    if code is RecommendationCode.THIN_AGAIN and evidence.sprays is None:
+        obstacle = ForecastWarning(WarningCode.UNKNOWN_SPRAY)
+        return Recommendation(RecommendationCode.NONE, evidence, obstacle)
+    return Recommendation(code, evidence)
+
+
+def _compare_with_target(crop: CropForecast) -> RecommendationCode:
+    """Return what a crop load's interval calls for, whatever the season and the sprays."""
+    assert crop.interval90_fruit and crop.plan.target_fruit  # `_find_obstacles` requires both.
+    low, high = crop.interval90_fruit
+    if low > crop.plan.target_fruit:
+        return RecommendationCode.THIN_AGAIN
+    if high < crop.plan.target_fruit:
+        return RecommendationCode.DO_NOT_THIN
+    is_narrow = _compute_excess_width(crop) <= 1
+    return RecommendationCode.ON_TARGET if is_narrow else RecommendationCode.NONE
+
+
+def _compute_excess_width(crop: CropForecast) -> float:
+    """Return the width of a crop load's interval, relative to the widest that is on target."""
+    assert crop.interval90_fruit and crop.plan.target_fruit
+    low, high = crop.interval90_fruit
+    return (high - low) / 2 / (MAX_HALF_WIDTH * crop.plan.target_fruit)
+
+
+def _explain_width(evidence: CropEvidence, crop: CropForecast) -> ForecastWarning:
+    """Return whether more counts, trees or clusters would settle an interval that is too wide."""
+    if evidence.counts_due and evidence.listed_crop is not None:
+        if _compare_with_target(evidence.listed_crop) is not RecommendationCode.NONE:
+            return ForecastWarning(WarningCode.TOO_FEW_COUNTS, value=evidence.counts_due)
+        crop = evidence.listed_crop  # A larger sample does nothing about the camera's errors.
+    more = enlarge_sample(evidence.sample, _compute_excess_width(crop) ** -2)
+    has_time = evidence.can_spray_in(MIN_DAYS) and more.clusters <= MAX_MORE_CLUSTERS
     code = WarningCode.WIDE_INTERVAL if has_time else WarningCode.WIDE_INTERVAL_TOO_LATE
-    obstacle = ForecastWarning(code, value=more, limit=evidence.clusters + more)
-    return Recommendation(RecommendationCode.NONE, evidence, obstacle)
+    return ForecastWarning(code, (more,), more.clusters, evidence.sample.clusters + more.clusters)
 
 
 def _find_obstacles(evidence: CropEvidence) -> Iterator[ForecastWarning]:

@@ -13,10 +13,11 @@ from itertools import chain
 from statistics import fmean, median, median_low
 
 from fieldcam.errors import InputError
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
+from fieldcam.growth.odd_clusters import check_clusters, find_odd_clusters
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.recommendation import (
     CropEvidence,
@@ -28,15 +29,18 @@ from fieldcam.growth.recommendation import (
     decide,
     recommend,
 )
+from fieldcam.growth.sample_size import SampleSize
 from fieldcam.growth.visits import MIN_CLUSTERS, group_visits
 from fieldcam.growth.warnings import (
     ForecastWarning,
     WarningCode,
+    check_dates,
     check_inputs,
     check_measurements,
     check_shrinkage,
 )
 from fieldcam.types import BlockRecord, SprayRecord
+from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 
 MIN_JUDGED_CLUSTERS = 20
 """Of the baseline's `MIN_CLUSTERS` or more, at least this many must be measured on both visits."""
@@ -52,7 +56,7 @@ class GrowthReport:
 
     recommendation: Recommendation
     problems: tuple[ForecastWarning, ...]
-    """The warnings about the data that do not prevent a recommendation."""
+    """The warnings about the data, whether or not they prevent a recommendation."""
     forecast: Forecast
     trend: tuple[Forecast, ...]
     """A forecast for each visit that has one."""
@@ -64,17 +68,19 @@ class GrowthReport:
 
     @property
     def warnings(self) -> list[ForecastWarning]:
-        """All problems except the one that the recommendation explains, most important first."""
+        """All problems and the obstacles that the advice does not explain, most important first."""
         evidence = self.recommendation.evidence
         explained = self.recommendation.obstacle
         obstacles = [*evidence.obstacles, *check_spray(evidence)]
-        found = [*self.problems, *(warning for warning in obstacles if warning != explained)]
+        stated = {warning.code for warning in self.problems}
+        others = (other for other in obstacles if other != explained and other.code not in stated)
+        found = [*self.problems, *others]
         return sorted(found, key=lambda warning: list(WarningCode).index(warning.code))
 
     @property
     def last_spray(self) -> SprayRecord | None:
         """The last spray on or before the later of the two visits."""
-        sprays = self.recommendation.evidence.sprays
+        sprays = self.recommendation.evidence.sprays or ()
         end = self.forecast.end.first
         past = (spray for spray in sprays if spray.sprayed_on <= end)
         return max(past, key=lambda spray: spray.sprayed_on, default=None)
@@ -90,9 +96,10 @@ def compute_growth_report(
     block: BlockRecord,
     between: Between = (None, None),
     plan: CropPlan | None = None,
-    sprays: Sequence[SprayRecord] = (),
+    sprays: Sequence[SprayRecord] | None = None,
     today: date | None = None,
     assumptions: Assumptions = NO_ASSUMPTIONS,
+    record_faults: Sequence[ForecastWarning] = (),
 ) -> GrowthReport:
     """Compute the growth report of a block.
 
@@ -100,9 +107,10 @@ def compute_growth_report(
         block: The tracked fruitlets, or a caliper table's.
         between: The two visits; see `select_interval` for the defaults.
         plan: The bloom count and target, if known.
-        sprays: The thinning sprays of the block.
+        sprays: The thinning sprays of the block, or None if nobody has stated them.
         today: The current date; None for a simulated season.
         assumptions: The user's answers to what the measurements leave open.
+        record_faults: The lost or disputed records, which could be about anything in the block.
 
     Raises:
         InputError: If there are no such visits, or no fruitlet has a size on both.
@@ -110,22 +118,30 @@ def compute_growth_report(
 
     @cache
     def estimate(answers: Assumptions) -> Forecast:
-        return compute_forecast(block, *between, plan, answers)
+        return _forecast_with_odd_clusters(block, between, plan, answers)
 
     def collect_evidence(answers: Assumptions) -> CropEvidence:
         evidence = _collect_evidence(estimate(answers), today)
-        is_provisional = unread is WarningCode.UNREAD
-        return replace(evidence, sprays=tuple(sprays), is_provisional=is_provisional)
+        records = answers.choose([Assumption.RECORDS_WAIT], len(record_faults))
+        faults = record_faults if records.chosen is Assumption.RECORDS_WAIT else ()
+        return replace(
+            evidence,
+            obstacles=(*faults, *evidence.obstacles),
+            choices=(*evidence.choices, records) if records.count else evidence.choices,
+            sprays=None if sprays is None else tuple(sprays),
+            is_provisional=unread is WarningCode.UNREAD,
+        )
 
     forecast = estimate(assumptions)
     readings: list[Forecast | None] = []
     for record in block.table.readings:
         try:
-            readings.append(compute_forecast(record, *between, plan, assumptions))
+            readings.append(_forecast_with_odd_clusters(record, between, plan, assumptions))
         except InputError:
             readings.append(None)
     unread = _compare_readings(forecast, readings)
-    problems = [*check_inputs(block, plan, today), *check_measurements(forecast)]
+    problems = [*record_faults, *check_inputs(block, plan, today), *check_measurements(forecast)]
+    problems += check_clusters(forecast)
     if unread is not None:
         problems.append(ForecastWarning(unread))
 
@@ -146,19 +162,41 @@ def compute_growth_report(
     )
 
 
+def _forecast_with_odd_clusters(
+    block: BlockRecord, between: Between, plan: CropPlan | None, assumptions: Assumptions
+) -> Forecast:
+    """Compute a forecast with or without the clusters that it shows to be odd."""
+    forecast = compute_forecast(block, *between, plan, assumptions)
+    odd = find_odd_clusters(forecast) & forecast.by_tag.keys()
+    if not odd:
+        return forecast
+    exclude = Assumption.ODD_CLUSTERS_EXCLUDE
+    choice = assumptions.choose([Assumption.ODD_CLUSTERS_KEEP, exclude], len(odd))
+    if choice.chosen is exclude:
+        others = block.restrict_to((forecast.by_tag.keys() | block.table.clusters) - odd)
+        forecast = compute_forecast(others, *between, plan, assumptions)
+    return replace(forecast, choices=(*forecast.choices, choice))
+
+
 def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
+    between_trees = 0.0 if forecast.interval90_pct is None else forecast.tree_variance_fraction
+    check = forecast.count_check
+    first, last = forecast.baseline.first, forecast.end.days[-1]
+    days = [day for day in forecast.block.visits if first <= day <= last]
     return CropEvidence(
         forecast.plan,
         forecast.assumed_crop,
         forecast.set_pct,
-        forecast.judged_clusters,
+        SampleSize(forecast.judged_clusters, forecast.judged_trees, between_trees),
         (min(chain(*forecast.start.days_of.values())), forecast.end.first),
         forecast.reference_mm_per_day,
         _find_thinning_window(forecast),
-        tuple(_check_sample(forecast)),
+        (*check_dates(days, today), *_check_sample(forecast)),
         forecast.choices,
         today=today,
         shown_crop=forecast.crop,
+        listed_crop=forecast.listed_crop,
+        counts_due=0 if check is None else max(CLUSTERS_TO_COUNT - check.clusters, 0),
     )
 
 
@@ -190,8 +228,8 @@ def _compare_readings(
 
 def _judge_crop(forecast: Forecast) -> RecommendationCode:
     """Return the advice that the crop calls for, whatever the sample's size and the season."""
-    code = decide(replace(_collect_evidence(forecast, None), obstacles=())).code
-    return RecommendationCode.THIN_AGAIN if code.is_thinning else code
+    advice = decide(replace(_collect_evidence(forecast, None), obstacles=()))
+    return RecommendationCode.THIN_AGAIN if advice.is_heavy else advice.code
 
 
 def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:

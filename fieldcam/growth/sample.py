@@ -53,6 +53,7 @@ class Sample:
             clusters, key=lambda tag: (tag in baseline.clusters, [f.rank for f in clusters[tag]])
         )
         self.fruitlets = ordered = [interval for tag in tags for interval in clusters[tag]]
+        self.tags = tags
         self.cluster = np.repeat(np.arange(len(tags)), [len(clusters[tag]) for tag in tags])
         self.later_source = find_source(block, end)
         self.weight_of = dict.fromkeys(baseline.clusters, 1.0)
@@ -63,9 +64,9 @@ class Sample:
             self.size_classes += classify_unseen(ordered)
         self.cluster_weights = np.array([self.weight_of.get(tag, 0.0) for tag in tags])
         self.is_present = np.array([interval.is_present for interval in ordered])
-        self.count_check = None
-        if self.later_source.is_camera:
-            self.count_check = check_counts(list_scanned_clusters(block, ordered, baseline, end))
+        scanned = list_scanned_clusters(block, ordered, baseline, end)
+        self.count_check = check_counts(scanned) if scanned or self.later_source.is_camera else None
+        self.listed = int(self.is_present[self.cluster_weights[self.cluster] > 0].sum())
         self.is_rated = np.array([interval.growth is not None for interval in ordered])
         self.missed_visits = np.array([interval.missed_visits or 0 for interval in ordered])
         self.growth = [interval.growth for interval in ordered if interval.growth is not None]

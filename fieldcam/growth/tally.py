@@ -2,20 +2,19 @@
 
 Every row that the visit saw on the tree counts, with its chance to persist, and no other does. Two
 scans cannot tell a missed fruitlet from a fallen one, or a stray from one that was hidden before,
-so nothing is inferred about the camera's errors. Only counts by eye show them (`growth.counts`).
+so nothing is inferred about the camera's errors. Only counts show them (`growth.counts`).
 """
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import date
 
-from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
 from fieldcam.growth.counts import CountCheck, ScannedCluster
 from fieldcam.growth.intervals import FruitletInterval
 from fieldcam.growth.size_classes import SizeRange
 from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import BlockRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, SizeSource
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,35 +86,21 @@ def list_scanned_clusters(
 ) -> list[ScannedCluster]:
     """Return the lists and last counts of the baseline's clusters that a camera scanned again."""
     listed = Counter(interval.fruitlet.tag_id for interval in fruitlets if interval.is_present)
+    tags = baseline.clusters & end.clusters
+    if not find_source(block, end).is_camera:
+        tags &= {
+            fruitlet.tag_id
+            for fruitlet in block.fruitlets
+            if (seen := end.sighting(fruitlet)) and (seen[1].source or block.source).is_camera
+        }
     clusters = []
-    for tag_id in sorted(baseline.clusters & end.clusters):
+    for tag_id in sorted(tags):
         scans = [(tag_id, day) for day in reversed(end.days_of[tag_id])]
         count = next((block.counts[scan] for scan in scans if scan in block.counts), None)
         unaided = block.unaided.get(scans[0], listed[tag_id])
         if unaided is not None:
             clusters.append(ScannedCluster(unaided, listed[tag_id], count))
     return clusters
-
-
-def interpret_empty_scans(
-    block: BlockRecord, assumptions: Assumptions
-) -> tuple[BlockRecord, Choice]:
-    """Leave a block's empty and ambiguous scans out or add them as bare, and return that choice."""
-    plausible = [Assumption.EMPTY_SCANS_FAILED, Assumption.EMPTY_SCANS_BARE]
-    choice = assumptions.choose(plausible, len({tag_id for tag_id, _ in block.empty_scans}))
-    if choice.chosen is Assumption.EMPTY_SCANS_FAILED:
-        return block, choice
-    visited = dict(block.visited)
-    falls: dict[int, dict[date, Sighting]] = {}
-    for tag_id, day in sorted(block.empty_scans):
-        visited[day] = visited.get(day, frozenset()) | {tag_id}
-        falls.setdefault(tag_id, {})[day] = Sighting(Presence.FALLEN)
-    fruitlets = tuple(
-        replace(fruitlet, sightings={**fruitlet.sightings, **falls.get(fruitlet.tag_id, {})})
-        for fruitlet in block.fruitlets
-    )
-    visits = tuple(sorted(visited))
-    return replace(block, visits=visits, visited=visited, fruitlets=fruitlets), choice
 
 
 def weigh_clusters(

@@ -11,9 +11,8 @@ from itertools import pairwise
 from statistics import median
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
-from fieldcam.growth.intervals import visits_between
-from fieldcam.growth.rates import REFERENCE_COUNT, GrowthFlag, find_endpoints, is_present
+from fieldcam.growth.forecast import Forecast
+from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.typos import pair_sizes
 from fieldcam.growth.visits import EARLIEST_YEAR, MAX_INTERVAL, group_visits
 from fieldcam.types import BlockRecord, Setting
@@ -23,10 +22,6 @@ MAX_SHRUNK_MM = 1.0
 CLEARLY_SHRUNK_MM, MAX_SHRUNK_FRACTION = 0.5, 0.1
 """Typos and caliper errors make fewer of the larger fruitlets shrink by this much."""
 MIN_COMPARED = 100
-MIN_FRUITLETS = 2
-"""The minimum number of fruitlets for a conclusion about a whole cluster."""
-CHANCE_MATCH_FRACTION = 0.25
-"""If two visits share at most this fraction of a cluster's fruitlets, the matches may be chance."""
 
 
 class WarningCode(StrEnum):
@@ -61,7 +56,7 @@ class WarningCode(StrEnum):
     MIXED_UP_CLUSTERS = "mixed_up_clusters"
     TAGS_CHANGED = "tags_changed"
     MIXED_INSTRUMENTS = "mixed_instruments"
-    # Each of the others prevents a recommendation.
+    # Each of the others always prevents a recommendation.
     NO_BLOOM_COUNT = "no_bloom_count"
     NO_TARGET = "no_target"
     NO_FORECAST = "no_forecast"
@@ -77,6 +72,8 @@ class WarningCode(StrEnum):
     OPEN_QUESTION = "open_question"
     SPRAY_IN_OTHER_SEASON = "spray_in_other_season"
     SPRAY_PENDING = "spray_pending"
+    UNKNOWN_SPRAY = "unknown_spray"
+    TOO_FEW_COUNTS = "too_few_counts"
     WIDE_INTERVAL = "wide_interval"
     WIDE_INTERVAL_TOO_LATE = "wide_interval_too_late"
 
@@ -154,7 +151,6 @@ def check_inputs(
     yield from warn_of(WarningCode.IMPOSSIBLE_SIZES, block.table.impossible)
     yield from warn_of(WarningCode.EMPTY_SCANS, sorted({tag for tag, _ in block.empty_scans}))
     yield from check_tree_settings(plan.unusual if plan else {})
-    yield from warn_of_count(WarningCode.ANALYZED_DIFFERENTLY, block.analyzed_differently)
     for code, clusters in (
         (WarningCode.UNANALYZED_CAPTURES, block.unanalyzed),
         (WarningCode.UNDECIDED_CAPTURES, block.undecided),
@@ -165,62 +161,8 @@ def check_inputs(
 
 def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Warn about sizes and clusters of the forecast's interval that the user should check."""
-    if forecast.tally is not None:
-        yield from warn_of_count(WarningCode.COUNTS_DIFFER, abs(forecast.tally.check.unrepaired))
+    if (check := forecast.count_check) is not None:
+        yield from warn_of_count(WarningCode.COUNTS_DIFFER, abs(check.unrepaired))
     yield from warn_of(WarningCode.BARE_TREE, forecast.bare_trees)
     yield from warn_of(WarningCode.SUSPECT_TREE, forecast.suspect_trees)
     yield from warn_of(WarningCode.SUSPECTED_TYPO, forecast.typos)
-    block = forecast.block
-    start = forecast.start
-    end = forecast.end
-    clusters = forecast.by_tag
-    mixed_up = [
-        tag
-        for tag, fruitlets in clusters.items()
-        if (block.table.is_numbered and _has_shrunk(fruitlets))
-        or (block.source.is_camera and _shows_other_fruit(fruitlets, forecast))
-    ]
-    yield from warn_of(WarningCode.MIXED_UP_CLUSTERS, mixed_up)
-    earlier = {tag for v in group_visits(block) if v.first < end.first for tag in v.clusters}
-    is_replaced = 2 * len(end.clusters - earlier) >= len(earlier)
-    is_missing = any(_was_emptied(fruitlets, forecast) for fruitlets in clusters.values())
-    if is_replaced or is_missing or start.clusters - end.clusters:
-        yield from warn_of(WarningCode.TAGS_CHANGED, sorted(end.clusters - earlier))
-    visits = visits_between(block, start, end)
-    mixed = set()
-    for fruitlet in forecast.fruitlets:
-        if fruitlet.growth and any(seen.source for seen in fruitlet.fruitlet.sightings.values()):
-            ends = filter(None, find_endpoints(fruitlet.fruitlet, visits))
-            if len({seen.source or block.source for _, seen in ends}) > 1:
-                mixed.add(fruitlet.fruitlet.tag_id)
-    yield from warn_of(WarningCode.MIXED_INSTRUMENTS, sorted(mixed))
-
-
-def _has_shrunk(fruitlets: Sequence[FruitletForecast]) -> bool:
-    """Return whether a cluster's fruitlets shrank too much to be the same fruitlets."""
-    grown_mm = [fruitlet.growth.grown_mm for fruitlet in fruitlets if fruitlet.growth is not None]
-    shrunk = sum(GrowthFlag.SHRUNK in fruitlet.flags for fruitlet in fruitlets)
-    if len(grown_mm) < MIN_FRUITLETS:
-        return False
-    return shrunk >= max(MIN_FRUITLETS, len(grown_mm) / 2) or median(grown_mm) < -MAX_SHRUNK_MM
-
-
-def _shows_other_fruit(fruitlets: Sequence[FruitletForecast], forecast: Forecast) -> bool:
-    """Return whether a cluster's two visits share no more fruitlets than chance matches would."""
-    before, after = (
-        {
-            fruitlet.fruitlet.fruitlet
-            for fruitlet in fruitlets
-            if is_present(visit.sighting(fruitlet.fruitlet))
-        }
-        for visit in (forecast.start, forecast.end)
-    )
-    fewer = min(len(before), len(after))
-    return fewer >= MIN_FRUITLETS and len(before & after) <= CHANCE_MATCH_FRACTION * fewer
-
-
-def _was_emptied(fruitlets: Sequence[FruitletForecast], forecast: Forecast) -> bool:
-    before = [
-        fruitlet for fruitlet in fruitlets if is_present(forecast.start.sighting(fruitlet.fruitlet))
-    ]
-    return len(before) >= MIN_FRUITLETS and all(f.state is FruitletState.FALLEN for f in before)

@@ -4,10 +4,12 @@ Lines have no final period, so that screens can use them as labels. A reason is 
 """
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 
 from fieldcam._util.text import format_count, format_interval, format_sd
+from fieldcam.growth import odd_clusters
 from fieldcam.growth.assumptions import Assumption, Question
-from fieldcam.growth.counts import DIFFERENCE_SE, MIN_CHECKED_CLUSTERS, CountCheck
+from fieldcam.growth.counts import DIFFERENCE_SE, MAX_FALSE, MAX_MISSED, CountCheck
 from fieldcam.growth.crop import CropForecast
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
 from fieldcam.growth.rates import (
@@ -27,6 +29,7 @@ from fieldcam.growth.recommendation import (
 )
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.tally import Tally, UnratedFruitlets
+from fieldcam.growth.tree_variation import ASSUMED_TREES, MIN_COMPARED_TREES
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_warnings import (
@@ -72,7 +75,7 @@ _PLAN_OPTIONS = {
 
 
 def format_condition(recommendation: Recommendation) -> str | None:
-    """Return the condition of THIN AGAIN if no spray date is known, or else None."""
+    """Return the condition on which a crop is too heavy if the last spray is unknown, or None."""
     since = recommendation.unless_sprayed_since
     return None if since is None else f"if you have not sprayed since {format_day(since)}"
 
@@ -81,21 +84,37 @@ def format_reason(report: GrowthReport) -> str:
     """Return what the grower should do, or what would allow a recommendation."""
     advice = report.recommendation
     crop = report.crop
-    if advice.obstacle is not None:
-        sentences = [format_warning(advice.obstacle)]
-        if advice.question is not None:
-            question = advice.question.chosen.question
-            sentences.append(QUESTIONS[question].question)
-            if question is Question.EMPTY_SCANS:
-                sentences += _explain_empty_scans(report)
-        return " ".join(filter(None, sentences))
+    if advice.obstacle is not None and not advice.is_heavy:
+        return " ".join(filter(None, [format_warning(advice.obstacle), *_explain_question(report)]))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
+    excess = f"Expect {difference} fruit/tree over the target"
+    if advice.obstacle is not None:
+        return f"{excess} {format_condition(advice)}. {format_warning(advice.obstacle)}"
     if advice.code.is_thinning:
-        return f"Expect {difference} fruit/tree over the target. {_how_to_thin(advice.evidence)}"
+        return f"{excess}. {_how_to_thin(advice.evidence)}"
     if advice.code is RecommendationCode.DO_NOT_THIN:
         return f"Expect a shortfall of {difference} fruit/tree."
     return "No further spray. Hand-thin later if needed."
+
+
+def _explain_question(report: GrowthReport) -> Iterator[str]:
+    """Yield the open question, if there is one, and what the user needs to know to answer it."""
+    if report.recommendation.question is None:
+        return
+    question = report.recommendation.question.chosen.question
+    yield QUESTIONS[question].question
+    if question is Question.EMPTY_SCANS:
+        yield from _explain_empty_scans(report)
+    elif question is Question.SKIPPED and report.forecast.passed_over:
+        yield _ask_to_check(report.forecast.passed_over)
+    elif question is Question.ODD_CLUSTERS:
+        causes = (warning for warning in report.problems if warning.code in odd_clusters.CAUSES)
+        yield from (format_warning(warning, in_full=False) for warning in islice(causes, 1))
+
+
+def _ask_to_check(tags: Sequence[int]) -> str:
+    return f"Check {'tag' if len(tags) == 1 else 'tags'} {', '.join(map(str, tags))}."
 
 
 def _explain_empty_scans(report: GrowthReport) -> Iterator[str]:
@@ -103,8 +122,7 @@ def _explain_empty_scans(report: GrowthReport) -> Iterator[str]:
     if_bare = report.recommendation.alternatives[Assumption.EMPTY_SCANS_BARE].evidence.crop
     if if_bare is not None and report.crop is not None:
         yield f"If so, expect {if_bare.fruit:.0f} fruit/tree, and if not, {report.crop.fruit:.0f}."
-    tags = sorted({tag_id for tag_id, _ in report.forecast.block.empty_scans})
-    yield f"Check {'tag' if len(tags) == 1 else 'tags'} {', '.join(map(str, tags))}."
+    yield _ask_to_check(sorted({tag_id for tag_id, _ in report.forecast.block.empty_scans}))
 
 
 def format_options(report: GrowthReport) -> str:
@@ -114,15 +132,23 @@ def format_options(report: GrowthReport) -> str:
         question = advice.question.chosen.question
         answers = (f"--{question} {name} ({ANSWERS[k]})" for name, k in question.answers.items())
         return f"Answer with {' or '.join(answers)}."
-    if advice.obstacle is not None and advice.obstacle.code is WarningCode.UNREAD:
+    cause = advice.cause
+    if cause is WarningCode.UNREAD:
         return (
             "If not, add --ignore-unread. To say what a mark, code or color means, also add"
             ' options such as --role "text x=unmeasured" or --role "code D=fallen".'
         )
-    if advice.obstacle is None or advice.obstacle.code not in _PLAN_OPTIONS:
-        return ""
+    if cause is WarningCode.UNKNOWN_SPRAY:
+        return "Use --sprayed DATE or --sprayed none (in Python, sprayed=[DATE] or sprayed=[])."
+    is_waiting = any(choice.chosen is Assumption.RECORDS_WAIT for choice in advice.evidence.choices)
+    if is_waiting and advice.obstacle in advice.evidence.obstacles:
+        return "If that is impossible, check the block's Setup and lists, and add --records ignore."
     is_table = report.forecast.block.table.locations
-    return f"Use {_PLAN_OPTIONS[advice.obstacle.code]}." if is_table else "Use the app's Setup."
+    if cause is WarningCode.TOO_FEW_COUNTS and is_table:
+        return "A table has no counts, so then forecast the stored block."
+    if cause is None or cause not in _PLAN_OPTIONS:
+        return ""
+    return f"Use {_PLAN_OPTIONS[cause]}." if is_table else "Use the app's Setup."
 
 
 def _how_to_thin(evidence: CropEvidence) -> str:
@@ -162,17 +188,16 @@ def key_figures(report: GrowthReport) -> dict[str, str]:
 
 
 def format_count_check(check: CountCheck) -> str:
-    """Return one line on whether counts by eye have checked the camera, and with what result."""
-    if check.ratio is None:
-        wanted = f"at least {MIN_CHECKED_CLUSTERS} of the {CLUSTERS_TO_COUNT} clusters"
-        so_far = f" ({check.clusters} so far)" if check.clusters else ""
+    """Return one line on whether counts have checked the camera, and with what result."""
+    if not check.clusters:
         return (
-            "The lists' misses are unchecked. To check them, count the fruitlets of"
-            f" {wanted} that Route marks with #{so_far}"
+            f"The lists' misses are unchecked, so the interval allows for {MAX_MISSED:.0%}. To"
+            f" narrow it, count the fruitlets of the {CLUSTERS_TO_COUNT} clusters that Route marks"
+            " with #"
         )
     counted = (
-        f"Counts by eye found {format_count(check.counted, 'fruitlet')} in {check.clusters}"
-        f" clusters, and the camera listed {check.listed}"
+        f"Counts found {format_count(check.counted, 'fruitlet')} in"
+        f" {format_count(check.clusters, 'cluster')}, and the camera listed {check.listed}"
     )
     if not check.is_different:
         return f"{counted}, which is within chance"
@@ -244,8 +269,10 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
 
 
 def _count_lines(tally: Tally) -> Iterator[str]:
-    """Yield the test of the counts by eye, and what an unrepaired difference could mean."""
+    """Yield the limits of the camera's errors, and what the counts say about them."""
     check = tally.check
+    fewest, most = (tally.listed + lacking for lacking in check.unrepaired_limits)
+    yield f"With the camera's possible errors, {fewest:.0f} to {most:.0f} fruitlets are on the tree"
     if check.standard_error is None:
         return
     relation = "more" if check.is_different else "no more"
@@ -289,19 +316,31 @@ def _explain_clusters(forecast: Forecast, unscanned: int) -> str:
 
 
 def assumption_lines(report: GrowthReport) -> Iterator[str]:
-    """Yield the baseline visit and each assumption, with the result of its alternatives."""
+    """Yield the baseline visit, the trees and each assumption, with its alternatives' results."""
     forecast = report.forecast
     later = len(forecast.by_tag) - len(forecast.baseline.clusters)
     yield (
         f"Baseline: {format_count(len(forecast.baseline.clusters), 'cluster')} on"
         f" {forecast.baseline}" + (f"; {later} added later are not counted" if later else "")
     )
+    if forecast.interval90_pct is not None:
+        yield _describe_trees(forecast.judged_trees)
     for choice in report.recommendation.evidence.choices:
         others = (
             f"; if {ANSWERS[other]}, {_format_outcome(report.recommendation.alternatives[other])}"
             for other in choice.alternatives
         )
         yield format_choice(choice) + "".join(others)
+
+
+def _describe_trees(trees: int | None) -> str:
+    """Say on how many trees the interval rests, and what it assumes about their variation."""
+    ordinary = "an ordinary variation between trees"
+    if trees is None:
+        return f"Trees: unknown, so the interval assumes {ASSUMED_TREES} trees and {ordinary}"
+    if trees < MIN_COMPARED_TREES:
+        return f"Trees: only {trees}, so the interval assumes {ordinary}"
+    return f"Trees: {trees}, whose variation is part of the interval"
 
 
 def reading_lines(summary: TableSummary) -> Iterator[str]:
@@ -408,14 +447,14 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
     )
     yield (
         "The confidence interval is for the whole block. It includes measurement error and"
-        " the sampling error from the choice of clusters."
+        " the sampling error from the choice of trees and clusters."
     )
     if forecast.tally is not None:
         yield (
             "Only the fruitlets that the camera listed on the later visit count as on the tree."
-            " Clusters that it did not measure are left out. Counts by eye only check the lists. If"
-            " they differ, the interval allows that none of the difference sets, and that it sets"
-            " like the rest."
+            " Clusters that it did not measure are left out. The interval allows that it missed"
+            f" {MAX_MISSED:.0%} of the fruitlets, and that {MAX_FALSE:.0%} of its rows are false."
+            " Each count at the tree moves those limits toward what the counts show."
         )
     if any(GrowthFlag.MATCH in fruitlet.flags for fruitlet in forecast.fruitlets):
         yield (

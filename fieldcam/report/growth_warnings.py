@@ -11,6 +11,7 @@ from datetime import date
 from fieldcam._util.text import format_count
 from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, FlaggedSize, GrowthFlag
+from fieldcam.growth.sample_size import CLUSTERS_PER_TREE, Enlargement
 from fieldcam.growth.typos import Typo
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
@@ -19,6 +20,7 @@ from fieldcam.storage.spreadsheets.typos import format_typo
 MAX_LISTED = 6
 """A summary cuts off a longer list of tags or dates."""
 _FIX_DATE = "Correct the date."
+_TOO_WIDE = "The confidence interval is too wide to decide; you need about {items}."
 _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.UNREAD: (
         "The figures are provisional, because part of the file was not understood.",
@@ -44,7 +46,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.ODD_YEAR: ("A visit is far in the past: {items}.", _FIX_DATE),
     Code.LONG_INTERVAL: ("Visits are months apart: {items}.", _FIX_DATE),
     Code.ANALYZED_DIFFERENTLY: (
-        "Another network or method was used for {photos}, which can look like growth.",
+        "Tag {items} was analyzed with different networks or methods, which can look like growth.",
         "Run `fieldcam reprocess --use`.",
     ),
     Code.MIXED_CALIBRATIONS: (
@@ -159,14 +161,22 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "The spray on {days[0]} has not had time to act.",
         "Measure again on or after {days[1]}.",
     ),
+    Code.UNKNOWN_SPRAY: (
+        "",
+        "Give the date of the last thinning spray, or say that there was none.",
+    ),
+    Code.TOO_FEW_COUNTS: (
+        "The camera may have missed enough fruit to change the advice.",
+        "Count the fruitlets of the clusters that Route marks with # ({value:g} to go).",
+    ),
     # Clusters that are added to this block would be excluded, because they have no first visit.
     Code.WIDE_INTERVAL: (
-        "The confidence interval is too wide to decide; you need about {value:g} more clusters.",
-        "There is still time to measure all {limit:g} twice as a new block. For its bloom count,"
-        " use only clusters that still bear fruit.",
+        _TOO_WIDE,
+        "There is still time to measure all {limit:g} clusters twice as a new block. For its bloom"
+        " count, use only clusters that still bear fruit.",
     ),
     Code.WIDE_INTERVAL_TOO_LATE: (
-        "The confidence interval is too wide to decide; you need about {value:g} more clusters.",
+        _TOO_WIDE,
         "There is no time for that before thinners stop working. Count the fruit after the drop.",
     ),
 }
@@ -209,6 +219,14 @@ QUESTIONS = {
         "The counts differ from the lists. Repair the lists, or say whether"
         " the missed or false fruitlets would set.",
     ),
+    Question.ODD_CLUSTERS: QuestionText(
+        "Clusters with a warning ({clusters})",
+        "Can the growth in the clusters with a warning be trusted?",
+    ),
+    Question.RECORDS: QuestionText(
+        "Lost or disputed records",
+        "Are this block's sprays, bloom count, target, dates and lists right as they are shown?",
+    ),
 }
 ANSWERS = {
     Assumption.BLANK_FALLEN: "the fruit fell",
@@ -231,6 +249,10 @@ ANSWERS = {
     Assumption.EMPTY_SCANS_BARE: "the clusters are bare",
     Assumption.DIFFERENCE_NONE: "none of them sets",
     Assumption.DIFFERENCE_AVERAGE: "they set like the rest",
+    Assumption.ODD_CLUSTERS_KEEP: "their growth is right",
+    Assumption.ODD_CLUSTERS_EXCLUDE: "they are left out",
+    Assumption.RECORDS_WAIT: "the advice waits for them",
+    Assumption.RECORDS_IGNORE: "the block is right as it is shown",
 }
 
 
@@ -256,6 +278,11 @@ def format_warning(warning: ForecastWarning, in_full: bool = True) -> str:
 
 
 def _name_item(item: object) -> str:
+    if isinstance(item, Enlargement):
+        if not item.trees:
+            return f"{item.clusters} more clusters, on the same trees or on others"
+        trees = format_count(item.trees, "more tree")
+        return f"{trees} of {CLUSTERS_PER_TREE} clusters, rather than more on the same trees"
     if isinstance(item, Typo):
         cell = re.search(r", (line \d+|cell \w+)", item.location)
         return cell[1] if cell else f"tag {item.size.tag_id} fruitlet {item.size.fruitlet}"

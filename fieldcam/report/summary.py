@@ -68,7 +68,7 @@ class Advice:
     """None if there is no recommendation."""
     headline: str
     condition: str | None
-    """Set for thinning without a spray date, as in "if you have not sprayed since May 13"."""
+    """Set for a heavy crop whose last spray is unknown: "if you have not sprayed since May 13"."""
     reason: str
     """What the grower should do, or what would allow a recommendation."""
     reason_with_options: str
@@ -81,7 +81,8 @@ class Advice:
     @property
     def title(self) -> str:
         """The headline with its condition."""
-        return self.headline if self.condition is None else f"{self.headline} {self.condition}"
+        is_conditional = self.condition is not None and self.code.is_thinning
+        return f"{self.headline} {self.condition}" if is_conditional else self.headline
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,7 +230,7 @@ class ForecastSummary:
     tally: Tally | None
     """None unless a camera scanned most of the fruit on the later visit."""
     count_line: str | None
-    """Whether counts by eye have checked that camera, and with what result."""
+    """Whether counts have checked that camera, and with what result."""
     rates: GrowthRates | None
     """None if the reference rate is unknown."""
     basis_lines: tuple[str, ...]
@@ -320,7 +321,7 @@ def summarize_forecast(
         method=tuple(growth_text.explain_method(forecast)),
         table=table,
         reading_lines=() if table is None else tuple(growth_text.reading_lines(table)),
-        sprays=evidence.sprays,
+        sprays=evidence.sprays or (),
         last_spray=report.last_spray,
         days_since_spray=report.days_since_spray,
         trend=tuple(map(_summarize_prediction, report.trend)),
@@ -342,7 +343,7 @@ def _summarize_advice(report: GrowthReport) -> Advice:
         growth_text.format_condition(advice),
         reason,
         reason_with_options=f"{reason} {growth_text.format_options(report)}".rstrip(),
-        cause=None if advice.obstacle is None else advice.obstacle.code,
+        cause=advice.cause,
         question=None if advice.question is None else advice.question.chosen.question,
     )
 

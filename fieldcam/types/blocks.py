@@ -7,6 +7,8 @@ from statistics import median
 
 EntryId = str
 """The ID of a journal entry, and of the block, visit or capture that the entry creates."""
+NO_SPRAY = "none"
+"""What a user types instead of a date to say that no thinner was sprayed."""
 PAUSE_S = 300.0
 """A longer gap between two clusters is a pause, or the app was closed."""
 

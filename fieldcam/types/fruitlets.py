@@ -6,7 +6,7 @@ Caliper and camera measurements are both converted to these types.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Hashable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
@@ -140,10 +140,12 @@ class BlockRecord:
     """The number of clusters with stored but unanalyzed captures, by date."""
     undecided: Mapping[date, int] = field(default_factory=dict)
     """The number of clusters whose scan has views but no outcome, by date."""
-    analyzed_differently: int = 0
-    """The number of accepted captures analyzed with a minority network or method."""
+    methods: Mapping[tuple[int, date], frozenset[Hashable]] = field(default_factory=dict)
+    """The networks and methods that analyzed each scan's views, by tag and day."""
+    disputed: frozenset[tuple[int, date]] = frozenset()
+    """The scans about which two crews disagree, or whose visit is only partly recalibrated."""
     counts: Mapping[tuple[int, date], ClusterCount] = field(default_factory=dict)
-    """The counts by eye or by caliper sheet, by tag and day."""
+    """The counts at the tree, by tag and day."""
     unaided: Mapping[tuple[int, date], int | None] = field(default_factory=dict)
     """As in `FruitletList`, by tag and day. A list that is not here has had no repair."""
     empty_scans: frozenset[tuple[int, date]] = frozenset()
@@ -156,4 +158,6 @@ class BlockRecord:
             self,
             visited={day: frozenset(visited & tags) for day, visited in self.visited.items()},
             fruitlets=tuple(fruitlet for fruitlet in self.fruitlets if fruitlet.tag_id in tags),
+            empty_scans=frozenset(scan for scan in self.empty_scans if scan[0] in tags),
+            table=replace(self.table, clusters=self.table.clusters & tags),
         )

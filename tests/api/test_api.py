@@ -189,9 +189,9 @@ def test_flags_and_callbacks_of_the_wrong_type_are_input_errors() -> None:
 @pytest.mark.integration
 @pytest.mark.usefixtures("samples")
 def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
-    table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
+    table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110, sprayed=[])
     options = ("--calipers", "gala.csv", "--bloom-clusters", 70, "--target", 110, "--json")
-    assert table.to_dict() == json.loads(run(capsys, "forecast", *options)[1])
+    assert table.to_dict() == json.loads(run(capsys, "forecast", *options, "--sprayed", "none")[1])
     folder = grown_field(tmp_path / "field")
     with fieldcam.open(folder) as data:
         block = data.block("North")

@@ -53,7 +53,7 @@ def run_trial(source: SizeSource, problem: Problem, clusters: int, seed: int) ->
     rng, truth = np.random.default_rng([seed, 41]), block.true_fruit_per_tree
     target = round(truth * (1 + rng.choice([-1, 1]) * rng.uniform(0.3, 0.5)), 1)
     plan = CropPlan(BLOOM_CLUSTERS, target)
-    report = compute_growth_report(block.observed, plan=plan)
+    report = compute_growth_report(block.observed, plan=plan, sprays=[])
     advice, crop = report.recommendation, report.crop
     is_question = advice.question is not None
     if crop is None:

@@ -112,9 +112,9 @@ def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
         (tag, exact.visits[-1]): ClusterCount(on_tree[tag], is_chosen=True)
         for tag in chosen.tolist()
     }
-    best = compute_growth_report(exact, plan=plan)
-    without = compute_growth_report(listed, plan=plan)
-    counted = compute_growth_report(replace(listed, counts=counts), plan=plan)
+    best = compute_growth_report(exact, plan=plan, sprays=[])
+    without = compute_growth_report(listed, plan=plan, sprays=[])
+    counted = compute_growth_report(replace(listed, counts=counts), plan=plan, sprays=[])
     return judge(without, best, truth), judge(counted, best, truth)
 
 
@@ -136,11 +136,12 @@ def run_ambiguous_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, b
     )
     block = make_last_scans_ambiguous(add_list_errors(sized, DAYLIGHT, seed), ambiguous)
 
-    report = compute_growth_report(block, plan=plan)
+    report = compute_growth_report(block, plan=plan, sprays=[])
     question = report.recommendation.question
     is_waiting = question is not None and question.chosen.question is Question.EMPTY_SCANS
-    left_out = compute_growth_report(replace(block, empty_scans=frozenset()), plan=plan)
-    far_over = compute_growth_report(block, plan=CropPlan(BLOOM_CLUSTERS, truth / FAR_OVER_RATIO))
+    left_out = compute_growth_report(replace(block, empty_scans=frozenset()), plan=plan, sprays=[])
+    low_target = CropPlan(BLOOM_CLUSTERS, truth / FAR_OVER_RATIO)
+    far_over = compute_growth_report(block, plan=low_target, sprays=[])
     has_advice = far_over.recommendation.code is not RecommendationCode.NONE
     return is_waiting, is_wrong(report, truth), is_wrong(left_out, truth), has_advice
 

@@ -1,9 +1,11 @@
 """Small handwritten block records."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import date, timedelta
 
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, ClusterCount, FruitletRecord, Presence, Sighting, SizeSource
 
 FIRST = date(2026, 5, 10)
 FALLEN, NOT_SEEN, SEEN = Presence.FALLEN, Presence.NOT_SEEN, Presence.SEEN
@@ -37,6 +39,19 @@ def made_block(
         day: frozenset(each.tag_id for each in fruitlets if day in each.sightings) for day in days
     }
     return BlockRecord("Gala", source, tuple(days), visited, tuple(fruitlets))
+
+
+def on_own_trees(block: BlockRecord) -> BlockRecord:
+    """Put each cluster on a tree of its own, so that the trees add nothing to an interval."""
+    return replace(block, tree_of={each.tag_id: str(each.tag_id) for each in block.fruitlets})
+
+
+def counted_as_listed(block: BlockRecord) -> BlockRecord:
+    """Count every cluster as it is listed, so that a camera's misses add nothing to an interval."""
+    listed = Counter(
+        (each.tag_id, day) for each in block.fruitlets for day, s in each.seen_on if s.is_present
+    )
+    return replace(block, counts={scan: ClusterCount(count) for scan, count in listed.items()})
 
 
 def fast_ones(count: int = 20, rate: float = 1.0, days: int = 4) -> list[FruitletRecord]:

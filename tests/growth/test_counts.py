@@ -1,10 +1,10 @@
-"""Counts by eye check the estimate. They widen its interval, but do not move it."""
+"""Counts at the tree set the limits of a camera's errors, but do not move the estimate."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 
 import pytest
-from sample_records import made_block, made_fruitlet, on
+from sample_records import made_block, made_fruitlet, on, on_own_trees
 
 from fieldcam.growth.assumptions import Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
@@ -36,7 +36,8 @@ def make_block(
         rows += [made_fruitlet(tag, str(k), {4: Presence.SEEN}) for k in range(LISTED, count)]
     counts = {(tag, on(4)): ClusterCount(n, is_chosen) for tag, n in enumerate(counted)}
     unaided = {(tag, on(4)): LISTED for tag in range(CLUSTERS)}
-    return replace(made_block(rows, SizeSource.CAMERA), counts=counts, unaided=unaided)
+    block = on_own_trees(made_block(rows, SizeSource.CAMERA))
+    return replace(block, counts=counts, unaided=unaided)
 
 
 def get_interval(forecast: Forecast) -> tuple[float, float]:
@@ -70,14 +71,14 @@ def test_advice_waits_on_a_disagreement_and_otherwise_follows_the_shown_interval
     target: int, code: str
 ) -> None:
     advice = compute_growth_report(
-        make_block(MISSED), plan=CropPlan(CLUSTERS, target)
+        make_block(MISSED), plan=CropPlan(CLUSTERS, target), sprays=[]
     ).recommendation
     assert advice.code == code
     assert (advice.question is not None) == (code == "none")
 
 
 def test_the_interval_allows_that_unrated_rows_share_one_fate() -> None:
-    forecast = compute_forecast(make_block([], [5] * CLUSTERS), plan=PLAN)
+    forecast = compute_forecast(make_block([5] * CLUSTERS, [5] * CLUSTERS), plan=PLAN)
     low, high = get_interval(forecast)
     assert (forecast.fruit_per_tree, low, high) == (150, 120, 180)
 
@@ -86,14 +87,14 @@ def test_the_interval_allows_that_unrated_rows_share_one_fate() -> None:
     ("counted", "is_chosen", "is_different"),
     [
         ([5] * 15, True, True),
-        ([5] * 14, True, False),
+        ([5] * 4, True, False),
         ([5] * 20, False, False),
         ([5, 5, 3, 4] * 4 + [5, 3, 4, 4], True, False),
         ([4] * 20, True, False),
     ],
     ids=["fifteen", "too few", "picked by the operator", "within the error", "equal"],
 )
-def test_only_a_clear_difference_in_enough_chosen_clusters_is_reported(
+def test_only_a_clear_difference_in_chosen_clusters_is_reported(
     counted: list[int], is_chosen: bool, is_different: bool
 ) -> None:
     forecast = compute_forecast(make_block(counted, is_chosen=is_chosen), plan=PLAN)
@@ -104,8 +105,67 @@ def test_only_a_clear_difference_in_enough_chosen_clusters_is_reported(
 def test_counts_of_another_visit_or_beside_calipers_change_nothing() -> None:
     block = make_block(MISSED)
     earlier = {(tag, on(0)): count for (tag, _), count in block.counts.items()}
-    for each in replace(block, counts=earlier), replace(block, source=SizeSource.CALIPERS):
-        assert get_interval(compute_forecast(each, plan=PLAN))[1] < 135
+    uncounted, counted_earlier, by_calipers = (
+        get_interval(compute_forecast(each, plan=PLAN))
+        for each in (
+            make_block([]),
+            replace(block, counts=earlier),
+            replace(block, source=SizeSource.CALIPERS),
+        )
+    )
+    assert counted_earlier == uncounted and by_calipers[1] < 135
+
+
+def test_an_uncounted_camera_may_miss_30_percent_or_list_5_percent_too_many() -> None:
+    assert get_interval(compute_forecast(make_block([]), plan=PLAN)) == (114, 172)
+
+
+def test_each_count_that_agrees_narrows_the_interval() -> None:
+    highs = [get_interval(compute_forecast(make_block([4] * n), plan=PLAN))[1] for n in range(6)]
+    assert highs == sorted(set(highs), reverse=True)
+    assert get_interval(compute_forecast(make_block([4] * 20), plan=PLAN)) == (116, 124)
+
+
+def test_a_count_that_the_operator_picked_speaks_only_for_its_own_cluster() -> None:
+    block = make_block([4] * 30, is_chosen=False)
+    assert get_interval(compute_forecast(block, plan=PLAN)) == (116, 146)
+
+
+def test_counts_show_a_camera_that_is_worse_than_any_allowed_for() -> None:
+    low, high = get_interval(compute_forecast(make_block([8] * 20), plan=PLAN))
+    assert low <= 120 and high > 240
+
+
+@pytest.mark.parametrize(
+    ("target", "uncounted", "counted"),
+    [
+        (80, "thin_again", "thin_again"),
+        (115, "too_few_counts", "thin_again"),
+        (121, "on_target", "on_target"),
+        (200, "do_not_thin", "do_not_thin"),
+    ],
+)
+def test_advice_asks_for_counts_where_they_would_settle_it(
+    target: int, uncounted: str, counted: str
+) -> None:
+    def advise(counts: list[int]) -> str:
+        plan = CropPlan(CLUSTERS, target)
+        advice = compute_growth_report(make_block(counts), plan=plan, sprays=[]).recommendation
+        return advice.obstacle.code if advice.obstacle else advice.code
+
+    assert (advise([]), advise([4] * 20)) == (uncounted, counted)
+
+
+def test_the_cameras_share_of_a_visit_with_calipers_may_miss_fruit_too() -> None:
+    block = replace(make_block([]), source=SizeSource.CALIPERS)
+    fruitlets = [
+        replace(each, sightings={d: replace(s, source=SizeSource.CAMERA) for d, s in each.seen_on})
+        if each.tag_id < 20
+        else each
+        for each in block.fruitlets
+    ]
+    forecast = compute_forecast(replace(block, fruitlets=tuple(fruitlets)), plan=PLAN)
+    assert get_interval(forecast)[1] == 138
 
 
 def test_trees_add_up_to_the_scaled_block_and_the_set_stays_a_percentage() -> None:
@@ -120,7 +180,7 @@ def test_trees_add_up_to_the_scaled_block_and_the_set_stays_a_percentage() -> No
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("counted", "wording"),
-    [([], "misses are unchecked"), ([4] * 9, "(9 so far)"), (MISSED, "about 30 too few")],
+    [([], "misses are unchecked"), ([4] * 9, "in 9 clusters"), (MISSED, "about 30 too few")],
 )
 def test_every_form_of_the_report_says_whether_the_camera_was_checked(
     counted: list[int], wording: str

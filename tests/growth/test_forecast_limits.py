@@ -148,7 +148,7 @@ def test_forecasts_are_pinned(source: SizeSource, tmp_path: Path) -> None:
     rows: dict[str, Row] = {}
     for seed, problem in enumerate(Problem):
         block = simulate_block(problem, source, seed, tmp_path, 50).observed
-        report = compute_growth_report(block, plan=CropPlan(BLOOM_CLUSTERS, 100))
+        report = compute_growth_report(block, plan=CropPlan(BLOOM_CLUSTERS, 100), sprays=[])
         forecast, advice = report.forecast, report.recommendation
         assert forecast.interval90_pct and forecast.crop and forecast.crop.interval90_fruit
         rows[str(problem)] = (

@@ -4,7 +4,17 @@ from dataclasses import astuple, replace
 
 import numpy as np
 import pytest
-from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
+from sample_records import (
+    FALLEN,
+    NOT_SEEN,
+    SEEN,
+    Known,
+    counted_as_listed,
+    made_block,
+    made_fruitlet,
+    on,
+    on_own_trees,
+)
 from support.factories.blocks import Measuring, day_date, get_reference, measured_block
 from support.html import extract_page_text
 
@@ -100,7 +110,8 @@ def test_interval_width_follows_size_uncertainty() -> None:
     ]
 
     def compute_width(*sds_mm: float | None) -> float:
-        interval = compute_forecast(with_errors(made_block(fruitlets), *sds_mm)).interval90_pct
+        block = on_own_trees(made_block(fruitlets))
+        interval = compute_forecast(with_errors(block, *sds_mm)).interval90_pct
         assert interval is not None
         return interval[1] - interval[0]
 
@@ -124,7 +135,7 @@ def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.Monkey
     fruitlets = [
         made_fruitlet(k % 150, str(k), {0: 12.0, 4: 12 + mm}) for k, mm in enumerate(grown_mm)
     ]
-    block = replace(made_block(fruitlets), source=SizeSource.CAMERA)
+    block = counted_as_listed(on_own_trees(made_block(fruitlets, SizeSource.CAMERA)))
     exact = replace(NOISE[SizeSource.CAMERA], sds_mm=((0.01, 0.01),))
 
     def interval_width(noise: SizingNoise) -> float:
@@ -144,7 +155,7 @@ def make_half_set_block(source: SizeSource, third: dict[int, Known]) -> BlockRec
     fruitlets = [
         made_fruitlet(tag, str(n), sizes) for tag in range(60) for n, sizes in enumerate(series)
     ]
-    return made_block(fruitlets, source)
+    return on_own_trees(made_block(fruitlets, source))
 
 
 def test_interval_allows_for_unseen_fruitlets_being_weak_or_average() -> None:

@@ -170,6 +170,6 @@ def test_visits_of_other_fruit_get_no_advice(seed: int, is_same: bool, stalled_m
         made_fruitlet(tag, str(number), {0: size_mm, 4: float(second_mm[tag, number])})
         for (tag, number), size_mm in np.ndenumerate(first_mm)
     ]
-    report = compute_growth_report(made_block(fruitlets), plan=CropPlan(70, 50))
+    report = compute_growth_report(made_block(fruitlets), plan=CropPlan(70, 50), sprays=[])
     obstacle = report.recommendation.obstacle
     assert (obstacle and obstacle.code) == (None if is_same else WarningCode.OTHER_FRUIT)

@@ -55,7 +55,7 @@ def test_a_tree_that_alone_lost_everything_counts_once_confirmed(tmp_path: Path)
     for answer, fruit in (("fallen", 84), ("skipped", 140)):
         found = forecast(tmp_path, frost, target=110, bare=answer)
         assert found["crop"]["fruit_per_tree"] == pytest.approx(fruit, abs=5)
-        assert found["recommendation"]["code"] != "none"
+        assert found["recommendation"]["question"] is None
 
 
 @pytest.mark.parametrize("misread_mm", [1.5, 2.0])

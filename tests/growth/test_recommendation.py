@@ -6,7 +6,17 @@ from datetime import timedelta
 
 import numpy as np
 import pytest
-from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
+from sample_records import (
+    FALLEN,
+    NOT_SEEN,
+    SEEN,
+    Known,
+    counted_as_listed,
+    made_block,
+    made_fruitlet,
+    on,
+    on_own_trees,
+)
 from support.factories.sources import SOURCES
 
 from fieldcam.errors import InputError
@@ -21,6 +31,7 @@ from fieldcam.growth.recommendation import (
     recommend,
 )
 from fieldcam.growth.report import GrowthReport, compute_growth_report
+from fieldcam.growth.sample_size import Enlargement, SampleSize
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
 from fieldcam.report.growth_text import HEADLINES
@@ -37,7 +48,8 @@ def make_evidence(low: float, high: float) -> CropEvidence:
     """Return reliable evidence from days 0 and 4 for a block with a target of 100 fruit/tree."""
     plan = CropPlan(70, 100)
     crop = CropForecast(plan, (low + high) / 2, (low, high))
-    return CropEvidence(plan, crop, 30.0, 70, (on(0), on(4)), 0.8, ThinningWindow(10.0, on(9)))
+    window = ThinningWindow(10.0, on(9))
+    return CropEvidence(plan, crop, 30.0, SampleSize(70, 5), (on(0), on(4)), 0.8, window, sprays=())
 
 
 def get_outcome(advice: Recommendation) -> Outcome:
@@ -66,9 +78,8 @@ def make_report(
     *answers: Assumption,
 ) -> GrowthReport:
     assumptions = NO_ASSUMPTIONS.with_answers(*answers)
-    report = compute_growth_report(
-        made_block(fruitlets, source), plan=plan, assumptions=assumptions
-    )
+    block = counted_as_listed(on_own_trees(made_block(fruitlets, source)))
+    report = compute_growth_report(block, plan=plan, sprays=[], assumptions=assumptions)
     assert summarize_forecast(report).advice.reason_with_options.endswith(".")
     return report
 
@@ -102,7 +113,9 @@ def test_confidence_interval_determines_the_recommendation(
 
 def test_wide_interval_reports_clusters_needed_and_time_left() -> None:
     wide = make_evidence(50, 150)
-    assert decide(wide).obstacle == ForecastWarning(Code.WIDE_INTERVAL, (), 210, 280)
+    assert decide(wide).obstacle == ForecastWarning(
+        Code.WIDE_INTERVAL, (Enlargement(210, 0),), 210, 280
+    )
     assert get_outcome(decide(replace(wide, today=on(7)))) is Code.WIDE_INTERVAL_TOO_LATE
 
 
@@ -150,11 +163,31 @@ def test_a_spray_in_another_year_gives_no_advice() -> None:
     assert get_outcome(decide(evidence)) is Code.SPRAY_IN_OTHER_SEASON
 
 
-def test_thin_again_is_conditional_without_a_spray_date() -> None:
-    heavy = make_evidence(150, 200)
-    assert decide(heavy).unless_sprayed_since == on(-5)
-    assert decide(replace(heavy, sprays=(SprayRecord(on(-9)),))).unless_sprayed_since is None
-    assert decide(make_evidence(10, 20)).unless_sprayed_since is None
+@pytest.mark.parametrize(
+    ("low", "high", "today", "expected"),
+    [
+        (150, 200, 4, Code.UNKNOWN_SPRAY),
+        (150, 200, 10, HAND_THIN),
+        (90, 110, 4, ON_TARGET),
+        (10, 20, 4, DO_NOT_THIN),
+    ],
+)
+def test_only_another_spray_waits_for_the_date_of_the_last(
+    low: int, high: int, today: int, expected: Outcome
+) -> None:
+    advice = decide(replace(make_evidence(low, high), sprays=None, today=on(today)))
+    assert get_outcome(advice) is expected
+    assert advice.unless_sprayed_since == (on(-5) if low > 100 else None)
+
+
+def test_an_unknown_spray_does_not_hide_a_reading_that_calls_for_one() -> None:
+    choice = Choice(Assumption.BLANK_FALLEN, (Assumption.BLANK_UNMEASURED,), 9)
+
+    def estimate(assumptions: Assumptions) -> CropEvidence:
+        fruit = 150 if assumptions.answers else 100
+        return replace(make_evidence(fruit - 10, fruit + 10), choices=(choice,), sprays=None)
+
+    assert get_outcome(recommend(estimate, NO_ASSUMPTIONS)) is Question.BLANK
 
 
 @pytest.mark.parametrize(

@@ -155,11 +155,11 @@ def test_the_reports_arithmetic_gives_the_crop_load() -> None:
 @pytest.mark.parametrize(("unsized", "cause"), [(180, None), (190, WarningCode.TOO_FEW_RATES)])
 def test_too_few_rates_give_no_advice(unsized: int, cause: WarningCode | None) -> None:
     block = make_block(*make_rows({0: 8.0, 4: SEEN}, unsized, "unsized"))
-    summary = summarize_forecast(compute_growth_report(block, plan=PLAN))
+    summary = summarize_forecast(compute_growth_report(block, plan=PLAN, sprays=[]))
     assert summary.advice.cause is cause
     assert (summary.advice.code is RecommendationCode.NONE) == (cause is not None)
     by_hand = compute_growth_report(replace(block, source=SizeSource.CALIPERS), plan=PLAN)
-    assert by_hand.recommendation.code.is_thinning
+    assert by_hand.recommendation.is_heavy
 
 
 def test_only_a_cameras_report_counts_the_rates() -> None:

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from pathlib import Path
@@ -17,13 +17,15 @@ from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
+from fieldcam.season.commands.counts import load_count
+from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import ClusterLists, select_scans
 from fieldcam.storage.journal.season import Scan
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import BlockRecord, ClusterCount, EntryId, ScanState
-from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement
+from fieldcam.types import BlockRecord, ClusterCount, EntryId, SprayRecord
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList
 from fieldcam.types.videos import PHONE_NOTICE
 
 Progress = Callable[[Iterable[int], int], Iterable[int]]
@@ -35,6 +37,7 @@ def forecast_block(
     between: Between = (None, None),
     assumptions: Assumptions = NO_ASSUMPTIONS,
     *,
+    sprays: Sequence[SprayRecord] | None = None,
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
     with_strips: bool = False,
@@ -46,6 +49,7 @@ def forecast_block(
         season: The block's season.
         between: A day of each of the two visits, or None for the default.
         assumptions: The user's answers to what the measurements leave open.
+        sprays: All sprays other than the stored ones, or None if the user has not said.
         method: How to match fruitlets. Only the default's lists are cached.
         size_rule: Which of a day's sizes to use; by default, the method's own rule.
         with_strips: Whether to render each cluster's strip, which reads its photos.
@@ -62,9 +66,12 @@ def forecast_block(
     today = None if season.is_simulated else date.today()
     tree_settings = list(map(season.get_settings, season.trees)) or [season.get_settings()]
     plan = CropPlan.from_trees(tree_settings, season.get_settings())
-    report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
+    if season.sprays:
+        sprays = (*season.sprays, *(sprays or ()))
+    faults = tuple(_find_record_faults(season))
+    report = compute_growth_report(record, between, plan, sprays, today, assumptions, faults)
     questions = check_lists(clusters, report.forecast.start.first, report.forecast.end.days[-1])
-    problems = *check_records(season, clusters), *questions, *report.problems
+    problems = *check_scans(season, clusters), *questions, *report.problems
     report = replace(report, problems=problems)
     plans = {
         tree: CropPlan.from_trees([settings], settings)
@@ -118,7 +125,6 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
     """Build the growth model's input from the lists, with the counts of what was left out."""
     unanalyzed = Counter[date]()
     undecided = Counter[date]()
-    methods = Counter[object]()
     for day, visit in season.visits.items():
         for scan in visit.scans:
             is_unanalyzed = any(capture.result is None for capture in scan.active)
@@ -127,13 +133,6 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
         for capture in visit.captures:  # A capture whose tag is unknown counts as a cluster.
             if capture.tag_id is None and capture.id not in visit.retaken:
                 (undecided if capture.result else unanalyzed)[day] += 1
-        day_lists = (lists.by_day[day] for lists in clusters.values() if day in lists.by_day)
-        results = (season.captures[key].result for listed in day_lists for key in listed.used)
-        methods.update(
-            (*sorted(result.models.items()), result.method, result.stereo)
-            for result in results
-            if result and result.models
-        )
     lists = {tag_id: cluster.all_by_day for tag_id, cluster in clusters.items()}
     record = build_block_record(season.block.label, lists)
     counts = _collect_counts(season)
@@ -144,8 +143,30 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
         empty_scans=record.empty_scans.difference(counts),  # Counted fruit shows that it failed.
         unanalyzed=+unanalyzed,
         undecided=+undecided,
-        analyzed_differently=methods.total() - max(methods.values(), default=0),
+        methods={
+            (tag_id, day): _collect_methods(season, listed)
+            for tag_id, cluster in clusters.items()
+            for day, listed in cluster.by_day.items()
+        },
+        disputed=frozenset(_iter_disputed_scans(season)),
     )
+
+
+def _collect_methods(season: StoredSeason, listed: FruitletList) -> frozenset[Hashable]:
+    results = (season.captures[key].result for key in listed.used)
+    return frozenset(
+        (*sorted(result.models.items()), result.method, result.stereo)
+        for result in results
+        if result and result.models
+    )
+
+
+def _iter_disputed_scans(season: StoredSeason) -> Iterator[tuple[int, date]]:
+    for visit in season.visits.values():
+        for scan in visit.scans:
+            facts = scan.facts, *(capture.facts for capture in scan.captures)
+            if visit.is_partly_recalibrated or any(part.conflicts for part in facts):
+                yield scan.tag_id, visit.day
 
 
 def _is_unfinished(scan: Scan, clusters: Mapping[int, ClusterLists]) -> bool:
@@ -164,11 +185,8 @@ def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount
     for day, visit in season.visits.items():
         chosen = season.choose_clusters_to_count(day)
         for scan in visit.scans:
-            if scan.count is None:
-                continue
-            # Fruit that was seen after a count of 0 shows that the count was a mistake.
-            if scan.count or season.load_state(scan.tag_id, day) is ScanState.BARE:
-                counts[scan.tag_id, day] = ClusterCount(scan.count, is_chosen=scan.tag_id in chosen)
+            if (count := load_count(season, scan)) is not None:
+                counts[scan.tag_id, day] = ClusterCount(count, is_chosen=scan.tag_id in chosen)
     return counts
 
 
@@ -176,21 +194,44 @@ def check_records(
     season: StoredSeason, clusters: Mapping[int, ClusterLists]
 ) -> Iterator[ForecastWarning]:
     """Yield warnings about missing, corrupted or conflicting records and results."""
-    unreadable = [
-        season.captures[key].name for lists in clusters.values() for key in lists.unreadable
-    ]
+    yield from _find_record_faults(season)
+    yield from check_scans(season, clusters)
+
+
+def _find_record_faults(season: StoredSeason) -> Iterator[ForecastWarning]:
+    """Yield the lost or disputed records that may be about the block as a whole."""
     yield from warn_of_count(WarningCode.CORRUPT_RECORDS, season.corrupt)
     yield from warn_of_count(WarningCode.MISSING_RECORDS, season.missing or season.waiting)
     if season.is_cut:
         yield ForecastWarning(WarningCode.CUT_LOG)
     yield from warn_of_count(WarningCode.UNKNOWN_RECORDS, season.unknown)
+    if _has_decisive_conflict(season):
+        yield _warn_of_conflicts(season)
+
+
+def check_scans(
+    season: StoredSeason, clusters: Mapping[int, ClusterLists]
+) -> Iterator[ForecastWarning]:
+    """Yield warnings about the records and results that concern single scans or visits."""
+    unreadable = [
+        season.captures[key].name for lists in clusters.values() for key in lists.unreadable
+    ]
     yield from warn_of(WarningCode.CORRUPT_RESULTS, unreadable)
-    yield from warn_of(
-        WarningCode.CONFLICTS,
-        list(dict.fromkeys(conflict.subject for conflict in season.conflicts)),
-    )
+    if season.conflicts and not _has_decisive_conflict(season):
+        yield _warn_of_conflicts(season)
     mixed = [visit.day for visit in season.visits.values() if visit.is_partly_recalibrated]
     yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
+
+
+def _has_decisive_conflict(season: StoredSeason) -> bool:
+    """Return whether two crews disagree about a setting, a spray or the date of a visit."""
+    decisive = events.SettingChanged, events.Sprayed, events.VisitRedated
+    return any(isinstance(conflict.claims[0].event, decisive) for conflict in season.conflicts)
+
+
+def _warn_of_conflicts(season: StoredSeason) -> ForecastWarning:
+    subjects = dict.fromkeys(conflict.subject for conflict in season.conflicts)
+    return ForecastWarning(WarningCode.CONFLICTS, tuple(subjects), len(subjects))
 
 
 def check_lists(

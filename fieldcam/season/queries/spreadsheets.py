@@ -42,6 +42,8 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     target_fruit: float | None = None
     sprayed_on: date | None = None
     """The date of the last thinning spray."""
+    is_unsprayed: bool = False
+    """Whether the user said that there was no such spray."""
     answers: tuple[str, ...] = ()
     """The names of the `Assumption`s that the user chose."""
     baseline: date | None = None
@@ -143,7 +145,9 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Fore
     bloom = sheet.bloom_clusters
     assumptions = sheet.load_assumptions()
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
-    sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
+    sprays: list[SprayRecord] | None = [] if sheet.is_unsprayed else None
+    if sheet.sprayed_on is not None:
+        sprays = [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
     trees = compute_tree_forecasts(report.forecast, {})
     return summarize_forecast(report, table.notes, trees=trees, table=table.summary)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from datetime import date
+from functools import partial
 from pathlib import Path
 from typing import Annotated, TypedDict
 
@@ -14,16 +15,27 @@ import fieldcam
 from fieldcam._util.command_line import Json, PositiveNumber, Roles, Switch, parse_with
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Question
+from fieldcam.growth.warnings import WarningCode
 from fieldcam.tracking.tracks import Association, SizeRule
+from fieldcam.types.blocks import NO_SPRAY
 from fieldcam.ui.cli.common import announce_default_block
-from fieldcam.ui.cli.console import emit_either, narrate, show_progress
+from fieldcam.ui.cli.console import ask, emit_either, is_terminal, narrate, show_progress
 from fieldcam.ui.cli.options import DataFolder, Day, Name, answer_to, parse_day, warn_if_implausible
 
 HTML_REASON = "the report is an HTML page"
+SPRAY_QUESTION = (
+    "The crop is heavy, but a recent spray may still be acting. When did you last spray thinner?\n"
+    "Type the date as YYYY-MM-DD, or none. Press Enter to see the figures without advice."
+)
+Forecaster = Callable[..., "fieldcam.Forecast"]
 
 
 def _parse_dates(text: str) -> tuple[date, ...]:
     return tuple(parse_day(part.strip()) for part in text.split(","))
+
+
+def _parse_spray(text: str) -> date | None:
+    return None if text.strip().lower() == NO_SPRAY else parse_day(text)
 
 
 @Parameter(
@@ -40,7 +52,6 @@ class TableOptions:
         target: Target crop load in fruit/tree.
         trunk: Mean trunk girth, as "12.6 cm", or diameter, as "d 4 cm".
         per_cm2: Target fruit per cm2 of trunk cross-section.
-        sprayed: The date of a thinning spray. Can be repeated.
     """
 
     dates: Annotated[tuple[date, ...] | None, parse_with(_parse_dates, "D1,D2,...")] = None
@@ -50,7 +61,6 @@ class TableOptions:
     target: PositiveNumber | None = None
     trunk: Annotated[str | None, Parameter(metavar="GIRTH")] = None
     per_cm2: PositiveNumber | None = None
-    sprayed: Annotated[Sequence[date], parse_with(parse_day, "DATE", repeated=True)] = ()
 
 
 @Parameter(name="*", group=Group("Options for a stored block", sort_key=102))
@@ -84,13 +94,19 @@ class Answers:
     odd_trees: Annotated[str | None, answer_to(Question.ODD_TREES)] = None
     empty_scans: Annotated[str | None, answer_to(Question.EMPTY_SCANS)] = None
     difference: Annotated[str | None, answer_to(Question.DIFFERENCE)] = None
+    odd_clusters: Annotated[str | None, answer_to(Question.ODD_CLUSTERS)] = None
+    records: Annotated[str | None, answer_to(Question.RECORDS)] = None
 
     def to_dict(self) -> dict[str, str]:
         """Return the given answers by question."""
         return {name.replace("_", "-"): answer for name, answer in asdict(self).items() if answer}
 
 
-class _Visits(TypedDict):
+class _Season(TypedDict):
+    """The options that tables and stored blocks share."""
+
+    sprayed: list[date] | None
+    answers: dict[str, str]
     start: date | None
     end: date | None
     baseline: date | None
@@ -105,6 +121,9 @@ def print_forecast(
     start: Annotated[Day | None, Parameter(name="--from")] = None,
     end: Annotated[Day | None, Parameter(name="--to")] = None,
     baseline: Day | None = None,
+    sprayed: Annotated[
+        Sequence[date | None], parse_with(_parse_spray, "DATE|none", repeated=True)
+    ] = (),
     table_options: TableOptions = TableOptions(),
     photos: PhotoOptions = PhotoOptions(),
     answers: Answers = Answers(),
@@ -122,6 +141,8 @@ def print_forecast(
         start: The earlier of the two visits.
         end: The later visit (default: the newest).
         baseline: The visit whose clusters are counted (default: the first that was not cut short).
+        sprayed: The date of a thinning spray, or none. THIN AGAIN needs it, unless it is stored in
+            the block's Setup. Can be repeated.
         report: Write a printable HTML report.
         details: Also show the counts, the clusters and the warnings in full.
     """
@@ -133,13 +154,23 @@ def print_forecast(
     table = table or calipers
     if report is not None:
         check_target(report, ".html", HTML_REASON)
-    visits = _Visits(start=start, end=end, baseline=baseline)
+    days = [day for day in sprayed if day is not None]
+    if days and None in sprayed:
+        raise InputError("--sprayed is both a date and none.", "Give only one of them.")
+    shared = _Season(
+        start=start,
+        end=end,
+        baseline=baseline,
+        sprayed=days if sprayed else None,
+        answers=answers.to_dict(),
+    )
     if table is None:
         _reject_table_options(table_options, answers)
-        forecast = _forecast_stored(data, block, photos, visits, answers, report is not None)
+        with fieldcam.open(data) as folder:
+            forecast = _forecast(_open_block(folder, block, photos, report is not None), shared)
     else:
         _reject_photo_options(photos)
-        forecast = _forecast_table(table, block, table_options, visits, answers)
+        forecast = _forecast(_open_table(table, block, table_options), shared)
     if report is not None:
         write_target(report, forecast.to_html().encode())
         narrate(f"Wrote {report}.")
@@ -147,10 +178,23 @@ def print_forecast(
     emit_either(as_json, forecast.to_dict(), lines)
 
 
-def _forecast_table(
-    path: Path, block: str | None, table: TableOptions, visits: _Visits, answers: Answers
-) -> fieldcam.Forecast:
-    """Compute the fruit set forecast from a caliper table."""
+def _forecast(compute: Forecaster, shared: _Season) -> fieldcam.Forecast:
+    """Compute a forecast. In a terminal, ask for the last spray if the advice waits for it."""
+    forecast = compute(**shared)
+    if forecast.details.advice.cause is not WarningCode.UNKNOWN_SPRAY or not is_terminal():
+        return forecast
+    while answer := ask(SPRAY_QUESTION):
+        try:
+            day = _parse_spray(answer)
+        except ValueError as error:
+            narrate(f"{error}.")
+        else:
+            return compute(**shared | {"sprayed": [] if day is None else [day]})
+    return forecast
+
+
+def _open_table(path: Path, block: str | None, table: TableOptions) -> Forecaster:
+    """Read a caliper table, and return the function that forecasts from it."""
     from fieldcam.types.trunks import parse_girth_mm
 
     girth_mm = None if table.trunk is None else parse_girth_mm(table.trunk)
@@ -162,41 +206,31 @@ def _forecast_table(
         roles=dict(table.role),
         ignore_unread=table.ignore_unread,
     )
-    forecast = calipers.forecast(
+    if table.per_cm2 is not None and table.target is not None:
+        narrate("--per-cm2 was ignored, because --target takes precedence.")
+    return partial(
+        calipers.forecast,
         bloom_clusters=table.bloom_clusters,
         target=table.target,
-        **visits,
-        answers=answers.to_dict(),
-        sprayed=table.sprayed,
         trunk_girth_mm=girth_mm,
         per_cm2=table.per_cm2,
     )
-    if table.per_cm2 is not None and table.target is not None:
-        narrate("--per-cm2 was ignored, because --target takes precedence.")
-    return forecast
 
 
-def _forecast_stored(
-    data: Path | None,
-    block: str | None,
-    photos: PhotoOptions,
-    visits: _Visits,
-    answers: Answers,
-    with_photos: bool,
-) -> fieldcam.Forecast:
-    """Compute the fruit set forecast from a block's photos in the data folder."""
-    with fieldcam.open(data) as folder:
-        stored = folder.block(block)
-        if block is None:
-            announce_default_block(stored.name, len(folder.blocks))
-        return stored.forecast(
-            **visits,
-            answers=answers.to_dict(),
-            associate=photos.associate,
-            same_day=photos.same_day,
-            photos=with_photos,
-            progress=lambda clusters, total: show_progress(clusters, total, "cluster"),
-        )
+def _open_block(
+    folder: fieldcam.DataFolder, block: str | None, photos: PhotoOptions, with_photos: bool
+) -> Forecaster:
+    """Find a stored block, and return the function that forecasts from it."""
+    stored = folder.block(block)
+    if block is None:
+        announce_default_block(stored.name, len(folder.blocks))
+    return partial(
+        stored.forecast,
+        associate=photos.associate,
+        same_day=photos.same_day,
+        photos=with_photos,
+        progress=lambda clusters, total: show_progress(clusters, total, "cluster"),
+    )
 
 
 def _reject_table_options(table: TableOptions, answers: Answers) -> None:
@@ -204,7 +238,7 @@ def _reject_table_options(table: TableOptions, answers: Answers) -> None:
 
     A stored block takes these values from its Setup screen instead.
     """
-    given = asdict(table) | {"blank": answers.blank, "skipped": answers.skipped}
+    given = asdict(table) | {"blank": answers.blank}
     for name, value in given.items():
         if value:
             raise InputError(

@@ -15,8 +15,8 @@ from fieldcam.ui.cli.console import narrate
 
 _QUESTIONS = {
     Question.BLANK: "What an empty cell of a caliper table means.",
-    Question.SKIPPED: "Which clusters without any size in a caliper table were skipped; likely"
-    " means those that the drop rate cannot explain.",
+    Question.SKIPPED: "Which clusters without any size were skipped, rather than bare; likely"
+    " means those that a table's drop rate cannot explain.",
     Question.BARE_TREES: "What happened to a tree that alone is marked as having lost all fruit.",
     Question.SUSPECT: "What to do with sizes that give unusual but possible growth.",
     Question.UNSEEN: "How often fruitlets set that a visit with calipers did not find; weak is"
@@ -26,6 +26,9 @@ _QUESTIONS = {
     Question.ODD_TREES: "What to use for an unusual bloom count or trunk size.",
     Question.EMPTY_SCANS: "What the empty or ambiguous lists mean that nobody called bare.",
     Question.DIFFERENCE: "How often the fruitlets set by which the counts differ from the lists.",
+    Question.ODD_CLUSTERS: "What to do with clusters whose visits may not be comparable, as after"
+    " a change of instrument, network or tag.",
+    Question.RECORDS: "What to do if some of the data folder's records are lost or disputed.",
 }
 
 

@@ -144,7 +144,7 @@ def test_advice_waits_while_empty_or_ambiguous_scans_could_change_it(
     def make_report(target: int) -> GrowthReport:
         lists = made.season.load_lists(TAG_ID).all_by_day
         block = build_block_record("North", dict(enumerate([good] * 56 + [lists] * 14)))
-        return compute_growth_report(block, plan=CropPlan(100, target))
+        return compute_growth_report(block, plan=CropPlan(100, target), sprays=[])
 
     def advise(target: int) -> tuple[float | None, str]:
         report = make_report(target)
@@ -160,7 +160,8 @@ def test_advice_waits_while_empty_or_ambiguous_scans_could_change_it(
     figures = re.findall(r"\d+", format_reason(make_report(360)))
     assert list(map(int, figures)) == [320, 400, *range(56, 70)]
     apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), is_approved=True)
-    assert advise(360) == (320, "do_not_thin")
+    assert (advise(360), advise(520)) == ((320, "none"), (320, "do_not_thin"))
+    assert make_report(360).recommendation.question is None
 
 
 @pytest.mark.parametrize(("sd_mm", "presence"), [(1.7, Presence.SIZED), (1.9, Presence.SEEN)])

@@ -1,5 +1,6 @@
 """Simulated blocks with the problems that field data has, and their true crop loads."""
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import date
@@ -10,8 +11,9 @@ import numpy as np
 
 from export.simulator.plan import BlockPlan, FruitletPlan, Variety
 from fieldcam.storage.spreadsheets.calipers import read_calipers
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
-from support.factories.blocks import Measuring, measured_block
+from fieldcam.types import BlockRecord, ClusterCount, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
+from support.factories.blocks import Measuring, hanging, measured_block
 from support.factories.list_errors import DAYLIGHT
 
 BLOOM_CLUSTERS = 100
@@ -39,7 +41,10 @@ class MessyBlock:
 def simulate_block(
     problem: Problem, source: SizeSource, seed: int, folder: Path, clusters: int = 70
 ) -> MessyBlock:
-    """Simulate a block. Caliper sizes go through a table in `folder`, with blanks for drops."""
+    """Simulate a block. Caliper sizes go through a table in `folder`, with blanks for drops.
+
+    With a camera, the operator counts as many clusters as the app asks for.
+    """
     rng = np.random.default_rng([seed, 40])
     variety, gap = Variety.draw(rng), int(rng.integers(3, 6))
     days: tuple[int, ...] = (0, 3, 3 + gap)
@@ -57,10 +62,17 @@ def simulate_block(
     measuring = Measuring(source, days)
     if source is SizeSource.CAMERA:
         measuring = replace(measuring, own_sds=True, errors=DAYLIGHT)
-    block = measured_block(replace(plan, clusters=tuple(changed)), measuring, seed)
+    planned = replace(plan, clusters=tuple(changed))
+    block = measured_block(planned, measuring, seed)
     tags = sorted(block.visited[block.visits[0]])
     block = replace(block, tree_of={tag: str(k // PER_TREE + 1) for k, tag in enumerate(tags)})
     block = _spoil(block, problem, rng)
+    if source.is_camera:
+        on_tree = Counter(each.tag_id for each in hanging(planned, days[-1]))
+        last = block.visits[-1]
+        chosen = rng.permutation(sorted(block.visited[last]))[:CLUSTERS_TO_COUNT].tolist()
+        counts = {(tag, last): ClusterCount(on_tree[tag], is_chosen=True) for tag in chosen}
+        block = replace(block, counts=counts)
     if source is SizeSource.CALIPERS:
         path = folder / f"{seed}.csv"
         path.write_text(format_table(block, is_numbered=problem is not Problem.UNNUMBERED))

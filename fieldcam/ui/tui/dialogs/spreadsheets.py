@@ -24,6 +24,7 @@ from fieldcam.season.queries.spreadsheets import Spreadsheet, is_provisional, re
 from fieldcam.storage.spreadsheets.blank_sheet import build_blank_workbook
 from fieldcam.storage.spreadsheets.ledger import IGNORE, LATERAL
 from fieldcam.storage.spreadsheets.summary import TableSummary
+from fieldcam.types.blocks import NO_SPRAY
 from fieldcam.types.plausibility import format_setting_warning
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
@@ -68,7 +69,7 @@ class ReviewDialog(FormDialog[Spreadsheet | bool]):
     def __init__(
         self, summary: TableSummary, fields: Sequence[Field], make: Callable[..., Spreadsheet]
     ) -> None:
-        question = "Flower clusters and apples per tree, and the last thinner spray, if any:"
+        question = "Flower clusters and apples per tree, and the last thinner spray:"
         super().__init__(question, fields, make)
         self._summary = summary
 
@@ -248,20 +249,22 @@ async def _ask_crop(
         return answers.parse_positive(text) if text.strip() else None
 
     def parse_spray(text: str) -> date | None:
-        return answers.parse_day(text, today) if text.strip() else None
+        return None if text.strip().lower() in ("", NO_SPRAY) else answers.parse_day(text, today)
 
     def apply(bloom: str, target: str, spray: str) -> Spreadsheet:
         numbers = {"bloom_clusters": parse_number(bloom), "target_fruit": parse_number(target)}
-        return replace(sheet, **numbers, sprayed_on=parse_spray(spray))
+        is_unsprayed = spray.strip().lower() == NO_SPRAY
+        return replace(sheet, **numbers, sprayed_on=parse_spray(spray), is_unsprayed=is_unsprayed)
 
     def show(value: float | None) -> str:
         return "" if value is None else f"{value:g}"
 
     while True:
+        sprayed = NO_SPRAY if sheet.is_unsprayed else str(sheet.sprayed_on or "")
         fields = [
             Field("Bloom per tree", show(sheet.bloom_clusters), parse_number),
             Field("Target per tree", show(sheet.target_fruit), parse_number),
-            Field("Last spray, as May 12", str(sheet.sprayed_on or ""), parse_spray),
+            Field("Last spray: May 12, or none", sprayed, parse_spray),
         ]
         answer = await app.push_screen_wait(ReviewDialog(summary, fields, apply))
         if not isinstance(answer, Spreadsheet):

@@ -33,7 +33,9 @@ def build_advice_band(summary: ForecastSummary) -> Band:
     """Return the recommendation, followed by the key that supplies a missing answer."""
     advice = summary.advice
     sentence = advice.reason
-    if advice.condition is not None:
+    if advice.cause is WarningCode.UNKNOWN_SPRAY:
+        sentence += " Press A to do so."
+    elif advice.condition is not None:
         sentence = f"Only {advice.condition}. {sentence} Press A to enter your last spray."
     elif advice.cause is WarningCode.UNREAD:
         sentence += " Press E to see it."
@@ -120,7 +122,7 @@ def list_answers(
         answers["Enter the bloom count"] = Subject.BLOOM
     elif summary.plan.target_fruit is None:
         answers["Enter the target"] = Subject.TARGET
-    answers["Enter a spray"] = Subject.SPRAYS
+    answers["Enter a spray, or that there was none"] = Subject.SPRAYS
     for choice in (assumption.choice for assumption in summary.assumptions):
         for other in choice.chosen.question.answers.values():
             if other is not choice.chosen:

@@ -12,13 +12,17 @@ from fieldcam._util.text import format_count
 from fieldcam.growth.recommendation import RecommendationCode, plan_next_visit
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.report.growth_text import format_condition
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.progress import BlockProgress
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.ui.views.band import Band, Tone
 
-_NEEDS_ANSWER = (WarningCode.NO_BLOOM_COUNT, WarningCode.NO_TARGET, WarningCode.OPEN_QUESTION)
+_NEEDS_ANSWER = (
+    WarningCode.NO_BLOOM_COUNT,
+    WarningCode.NO_TARGET,
+    WarningCode.OPEN_QUESTION,
+    WarningCode.UNKNOWN_SPRAY,
+)
 WELCOME = "Press W to size tagged clusters, or D to watch the demo."
 
 
@@ -71,16 +75,16 @@ def find_due(block: BlockProgress, today: date) -> Due:
         return Due(f"The season is over. The last visit was on {format_day(last)}, {last.year}.")
     window = advice and advice.evidence.window
     if advice is not None:
-        if advice.obstacle is not None and advice.obstacle.code in _NEEDS_ANSWER:
+        if advice.cause in _NEEDS_ANSWER:
             return Due("Open the forecast and answer its question.", Step.FORECAST)
         if advice.code in (RecommendationCode.ON_TARGET, RecommendationCode.DO_NOT_THIN):
             return Due("No further spray is needed.")
         if window is not None and not advice.evidence.can_spray_in(0):
             too_late = "It is too late for chemical thinners."
             return Due(f"{too_late} Thin by hand." if advice.code.is_thinning else too_late)
+        if advice.cause is WarningCode.TOO_FEW_COUNTS:
+            return Due("Count the marked clusters to get advice.", Step.FORECAST)
         if advice.code.is_thinning:
-            if condition := format_condition(advice):
-                return Due(f"Thin again {condition}.", Step.FORECAST)
             closes_on = window and window.closes_on
             until = f", until about {format_day(closes_on)}" if closes_on else ""
             return Due(f"Thin again{until}.", Step.FORECAST)
