@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from fieldcam._util.text import format_count
+from fieldcam.season.commands.counts import list_uncounted
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import Stage, WalkState
@@ -125,6 +126,9 @@ def build_end_band(state: WalkState) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
     if rest := format_unfinished(state.route):
         return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O to go there.")
+    if uncounted := list_uncounted(state):
+        clusters = format_count(len(uncounted), "marked cluster")
+        return Band(Tone.ASK, "! COUNT", f"{clusters} to count at the tree. Press O to see which.")
     sentence = "Press S to sync. The next visit is in three or more days."
     if state.has_other_visit:
         sentence = "Press S to sync. G shows the forecast."
@@ -223,14 +227,19 @@ def _announce_done(state: WalkState) -> Band:
         tone = Tone.ASK  # Without an earlier photo, no other view could settle these.
         instruction = "Select and match each one that has a question mark."
         speech += ", match them"
-    elif is_open and (is_count_due(state) or _is_walk_over(state)):
+    elif is_open and is_count_due(state):
+        tone = Tone.ASK
+        instruction = "Count them on the tree, correct the list if it differs, and confirm it."
+        speech += ", count them"
+    elif is_open and _is_walk_over(state):
         instruction = "Confirm the list."
         speech += ", confirm it"
     elif listed.used and is_count_due(state):
         instruction = "Count the fruitlets by eye, and press #."
         speech = "count it"
     else:
-        headline = "✓ ALL DONE" if _is_walk_over(state) else headline
+        is_all_done = _is_walk_over(state) and not list_uncounted(state)
+        headline = "✓ ALL DONE" if is_all_done else headline
         instruction = _format_next(state)
     if not listed.used:
         return Band(tone, headline, instruction)
@@ -247,8 +256,7 @@ def _is_walk_over(state: WalkState) -> bool:
 
 def is_count_due(state: WalkState) -> bool:
     """Return whether the current cluster is marked for a count by eye, and has none yet."""
-    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
-    return stop is not None and stop.is_to_count and stop.counted is None
+    return state.tag_id in list_uncounted(state)
 
 
 def _format_next(state: WalkState) -> str:

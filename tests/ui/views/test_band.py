@@ -109,7 +109,7 @@ def test_done_says_the_count_and_names_the_next_tag(tmp_path: Path) -> None:
 def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool) -> None:
     def list_requests(state: WalkState) -> list[str]:
         sentence = build_band(state, None).sentence
-        return [word for word in ("Confirm the", "#", "sync", "Next") if word in sentence]
+        return [word for word in ("Count them", "#", "sync", "Next") if word in sentence]
 
     stops = tuple(replace(stop, state=ScanState.MEASURED, is_to_count=True) for stop in ROUTE.stops)
     done = verdict(tmp_path, Status.ACCEPT)
@@ -118,7 +118,7 @@ def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool
     counted_stops = tuple(replace(stop, counted=5) for stop in stops)
     counted = replace(confirmed, route=WalkRoute(counted_stops, is_planned))
     steps = done, confirmed, counted
-    assert list(map(list_requests, steps)) == [["Confirm the"], ["#"], ["sync"]]
+    assert list(map(list_requests, steps)) == [["Count them"], ["#"], ["sync"]]
     assert [look(state)[1] for state in steps] == ["✓ DONE", "✓ DONE", "✓ ALL DONE"]
 
 

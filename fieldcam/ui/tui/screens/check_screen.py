@@ -12,6 +12,7 @@ from textual.binding import Binding, BindingType
 from textual.events import Key
 
 from fieldcam._util.text import format_count
+from fieldcam.season.commands.counts import is_counted
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.checks import OpenedCheck, load_check
@@ -360,9 +361,11 @@ class CheckScreen(CheckingPage):
         shown = self.opened.shown
         assert shown is not None and self.state is not None
         season = self.state.season
-        if (count := season.get_scan(shown.tag_id, shown.day).count) is not None:
-            return f"Fruitlets ({count} counted)"
-        if shown.listed.used and shown.tag_id in season.choose_clusters_to_count(shown.day):
+        scan = season.get_scan(shown.tag_id, shown.day)
+        if scan.count is not None:
+            return f"Fruitlets ({scan.count} counted)"
+        is_chosen = shown.tag_id in season.choose_clusters_to_count(shown.day)
+        if shown.listed.used and is_chosen and not is_counted(scan):
             return "Fruitlets (# to count)"
         return "Fruitlets"
 
