@@ -82,7 +82,8 @@ train-held-out: $(VENV)/.export-ready ## Train two detectors that never see the 
 measure-accuracy: $(VENV)/.test-ready ## Measure the networks on renders and on the photos in REAL=DIR
 	$(BIN)/python -m export evaluate-accuracy $(REAL) $(ACCURACY_ARGS)
 
-measure-advice: $(VENV)/.test-ready ## Count wrong advice on blocks with messy tables or faulty lists
+measure-advice: $(VENV)/.test-ready ## Count wrong advice on blocks with unlike trees, messy tables or faulty lists
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.sampling $(SAMPLING_ARGS)
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.list_errors $(MISSES_ARGS)
 
