@@ -45,10 +45,15 @@ class Calendar:
     """The assumptions made while parsing."""
 
 
-_CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.?m\.?)?"
-_ZONE = r"z|(?:utc|gmt)?[+-]\d{1,2}(?::?\d{2})?|utc|gmt"
-_TIME = re.compile(rf"(?:t| |, )({_CLOCK}) ?({_ZONE})?$")
-"""A time after a date, as written by spreadsheets, ODK and Field Book."""
+_CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.? ?m\b\.?| (?:vor|nach)m\.)?"
+_OFFSET = r"(?:utc|gmt)? ?[+\u2212-]\d{1,2}(?::?\d{2})?"
+_ZONE_NAME = r"[a-z]{0,4}[tz]|utc|msk|(?:[a-z]+ ){1,4}time|[a-z]+/[a-z/ ]+"
+"""A time zone such as EST, MESZ, Eastern Daylight Time or America/New_York."""
+_TIME = re.compile(
+    rf"(?:t|,? (?:at |- )?){_CLOCK} ?(?P<zone>{_OFFSET}|{_ZONE_NAME})?"
+    rf"(?: ?[(\[](?:{_ZONE_NAME})[)\]])?(?P<year> \d{{4}})?$"
+)
+"""A time within or after a date, as written by spreadsheets, form apps and Field Book."""
 _UTC = re.compile(r"z|(?:utc|gmt)(?:[+-]0{1,2}(?::?00)?)?|[+-]0{1,2}(?::?00)?")
 _WEEKDAY = re.compile(r"^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*\.?,? ")
 _ISO = re.compile(r"(?P<year>\d{4})([-./])(?P<month>\d{1,2})\2(?P<day>\d{1,2})")
@@ -341,7 +346,7 @@ def strip_time(text: str) -> str:
     """Return a date's text in lowercase, without its time, weekday, accents or underscores."""
     parted = unicodedata.normalize("NFKD", text.strip().lower().replace("_", " "))
     written = " ".join("".join(c for c in parted if not unicodedata.combining(c)).split())
-    return _TIME.sub("", _WEEKDAY.sub("", written)).replace(" de ", " ")
+    return _TIME.sub(r"\g<year>", _WEEKDAY.sub("", written)).replace(" de ", " ")
 
 
 def _parse_month(name: str) -> str:
@@ -351,7 +356,7 @@ def _parse_month(name: str) -> str:
 
 def _get_time_zone(text: str) -> str:
     found = _TIME.search(text.strip().lower())
-    return (found[2] or "") if found else ""
+    return (found["zone"] or "") if found else ""
 
 
 def _is_serial_date(text: str) -> bool:

@@ -1,0 +1,91 @@
+"""Tables as people keep them give the same record as the clean table, or a message."""
+
+from collections.abc import Iterable, Sequence
+from datetime import date
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from fieldcam.storage.spreadsheets.calipers import CaliperTable, read_calipers
+
+FIRST, SECOND = date(2026, 5, 14), date(2026, 5, 18)
+Size = float | str
+Series = list[tuple[int, tuple[Size, ...]]]
+"""Each fruitlet's cluster, and its size or state on each visit."""
+
+
+def grow_fruitlets(seed: int = 0) -> Series:
+    """Return 40 clusters in which the king comes first, and the laterals in no order."""
+    random = Random(seed)
+    series: Series = []
+    for cluster in range(1, 41):
+        for place in range(random.randint(3, 6)):
+            first_mm = random.gauss(7.2 if place else 8.8, 0.7)
+            growth_mm = random.gauss(3.2, 0.6) if random.random() < 0.4 else random.gauss(0.4, 0.3)
+            later: Size = "fallen" if random.random() < 0.1 else round(first_mm + growth_mm, 1)
+            series.append((cluster, (round(first_mm, 1), later)))
+    return series
+
+
+SERIES = grow_fruitlets()
+
+
+def get_tree(cluster: int) -> int:
+    return (cluster - 1) // 8 + 1
+
+
+def list_sizes(series: Series, cluster: int, visit: int) -> list[Size]:
+    return [sizes[visit] for tag, sizes in series if tag == cluster]
+
+
+def make_form() -> list[list[object]]:
+    """Return a form's rows, header first, with one for each cluster and visit."""
+    rows: list[list[object]] = [["Date", "Tree", "Cluster", "King", "L1", "L2", "L3", "L4", "L5"]]
+    for visit, day in enumerate((FIRST, SECOND)):
+        for cluster in range(1, 41):
+            sizes = [*list_sizes(SERIES, cluster, visit), "", "", ""][:6]
+            rows.append([day, get_tree(cluster), cluster, *sizes])
+    return rows
+
+
+def read(folder: Path, rows: Iterable[Sequence[object]], **roles: str) -> CaliperTable:
+    path = folder / "gala.csv"
+    path.write_text("\n".join(";".join(map(str, row)) for row in rows), encoding="utf-8")
+    return read_calipers(path, roles={part.replace("_", " "): k for part, k in roles.items()})
+
+
+def list_series(table: CaliperTable) -> Series:
+    """Return the fruitlets that were read, in an order that does not depend on their names."""
+    series = (
+        (fruit.tag_id, tuple(seen.diameter_mm or str(seen.presence) for _, seen in fruit.seen_on))
+        for fruit in table.record.fruitlets
+    )
+    return sorted(series, key=str)
+
+
+def assert_is_clean(table: CaliperTable) -> None:
+    assert table.record.visits == (FIRST, SECOND)
+    assert list_series(table) == sorted(SERIES, key=str)
+    assert table.record.table.readings == ()
+
+
+@pytest.mark.parametrize(
+    "written",
+    [
+        "2026/05/{} 9:03:11 AM EST",
+        "2026/05/{} 11:53:11 PM NZDT",
+        "2026/05/{} 9:03:11 vorm. MESZ",
+        "2026/05/{} 9:03:11 a.\N{NO-BREAK SPACE}m. GMT\N{MINUS SIGN}5",
+        "5/{}/2026 21:03 Pacific Daylight Time",
+        "May {}, 2026 at 9:03 PM CDT",
+        "2026-05-{} 21:03:11 America/New_York",
+        "2026-05-{}T21:03:11-05:00[America/Chicago]",
+        "Thu May {} 2026 21:03:11 GMT-0400 (Eastern Daylight Time)",
+        "Thu May {} 21:03:11 EDT 2026",
+    ],
+)
+def test_time_with_any_zone_is_on_the_day_as_written(tmp_path: Path, written: str) -> None:
+    header, *rows = make_form()
+    stamped = [[written.replace("{}", str(day)[-2:]), *rest] for day, *rest in rows]
+    assert_is_clean(read(tmp_path, [["Timestamp", *header[1:]], *stamped]))
