@@ -193,7 +193,7 @@ def read_calipers(
         *(text for table in tables for text in (table.sheet.title or "", *table.titles)),
     ]
     calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
-    sizes, tree_note = resolve_cells(cells, _correct_dates(calendar, given, problems))
+    sizes, tree_notes = resolve_cells(cells, _correct_dates(calendar, given, problems))
     impossible = tuple(fruit.location for fruit in sizes if is_impossible(fruit.diameter_mm))
     numbered, renumbering = make_clusters_unique(name, check_sizes(name, sizes, problems), problems)
     if by_tag and renumbering:
@@ -217,7 +217,7 @@ def read_calipers(
         listed = impossible[:MAX_PER_PART]  # In another unit, every size is impossible.
         problems.add(*(InputError(f"{name}: no fruitlet has this size.") for name in listed))
     problems.raise_if_any()
-    notes += [*calendar.notes, tree_note, renumbering, *_collect_notes(name, numbered)]
+    notes += [*calendar.notes, *tree_notes, renumbering, *_collect_notes(name, numbered)]
     marks = ((k.cluster, k.fruit, k.day, k.text) for k in named if k.text and not k.diameter_mm)
     parts = [part for ledger in ledgers.values() for part in ledger.left_out]
     parts += check_fruit_numbers(named)

@@ -4,6 +4,7 @@ A header may have titles above it and may span two rows.
 """
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -12,6 +13,7 @@ from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
 from fieldcam.storage.spreadsheets.dates import is_date_like
 from fieldcam.storage.spreadsheets.sheets import (
+    MAX_PER_PART,
     Sheet,
     SheetRow,
     normalize_label,
@@ -34,6 +36,9 @@ IsHeading = Callable[[Sequence[str]], bool]
 """A predicate on the normalized names from `column_names`."""
 ROW = ("row", "tree_row", "row_id")
 TREE = ("tree", "tree_id")
+_NAME_PART = re.compile(r"\d+|[^\W\d_]+|[^\s_.:#/-]")
+"""A number, a word or a sign in the name of a tree or a row. The separators don't matter."""
+_NAME_PREFIXES = frozenset({"tree", "row", "no", "nr", "number"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -336,6 +341,38 @@ def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
     columns = (table.column(names) for names in (ROW, TREE))
     labels = (normalize_label(row.name(column)) if column else "" for column in columns)
     return TreeRef(row.location, *labels)
+
+
+def unify_spellings(trees: Sequence[TreeRef]) -> tuple[list[TreeRef], str]:
+    """Give each tree and row its most common spelling, and return a note if any was changed."""
+    row_names = _choose_spellings([ref.row for ref in trees], initial="r")
+    tree_names = _choose_spellings([ref.tree for ref in trees], initial="t")
+    changes = [
+        f"{noun} {quote(written)} was read as {quote(chosen)}"
+        for noun, names in (("row", row_names), ("tree", tree_names))
+        for written, chosen in names.items()
+        if written != chosen
+    ]
+    unified = [TreeRef(ref.location, row_names[ref.row], tree_names[ref.tree]) for ref in trees]
+    listed = ", ".join(changes[:MAX_PER_PART]) + (", and so on" if changes[MAX_PER_PART:] else "")
+    return unified, f"Some names are spelled in several ways: {listed}." if changes else ""
+
+
+def _choose_spellings(names: Sequence[str], initial: str) -> dict[str, str]:
+    """Map each name to the commonest that differs only in case, separators or a prefix.
+
+    `initial` is a prefix too, as in T3, unless other letters show that it tells trees apart.
+    """
+    counts = Counter(names)
+    parts = {name: _NAME_PART.findall(name.casefold()) for name in counts}
+    words = {part for of_name in parts.values() for part in of_name if part.isalpha()}
+    prefixes = _NAME_PREFIXES | words if words - _NAME_PREFIXES == {initial} else _NAME_PREFIXES
+    chosen: dict[tuple[str, ...], str] = {}
+    spellings = {}
+    for name in sorted(counts, key=lambda name: (-counts[name], len(name))):
+        key = tuple(normalize_label(part) for part in parts[name] if part not in prefixes)
+        spellings[name] = chosen.setdefault(key or (name,), name)
+    return spellings
 
 
 def make_tree_names(trees: Sequence[TreeRef]) -> tuple[list[str], str]:

@@ -21,6 +21,7 @@ from fieldcam.storage.spreadsheets.headers import (
     find_table,
     make_tree_names,
     parse_tree,
+    unify_spellings,
 )
 from fieldcam.storage.spreadsheets.readers import read_sheets
 from fieldcam.storage.spreadsheets.sheets import Problems, parse_whole_number
@@ -40,7 +41,7 @@ def read_route(path: Path) -> PlannedRoute:
     rows, merged = fill_down(table, FillRule(columns))
     if not rows:
         raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
-    trees = [parse_tree(table, row) for row in rows]
+    trees, respelled = unify_spellings([parse_tree(table, row) for row in rows])
     if unnamed := next((ref for ref in trees if not ref.tree), None):
         raise InputError(f"{unnamed.location}: the tree is missing.")
     if not any(ref.row for ref in trees):
@@ -48,7 +49,7 @@ def read_route(path: Path) -> PlannedRoute:
     names, renamed = make_tree_names(trees)
     tags = _parse_tags(table, rows)
     stops = tuple(PlannedStop(name, tag) for name, tag in zip(names, tags, strict=True))
-    return PlannedRoute(stops, tuple(filter(None, (merged, renamed))))
+    return PlannedRoute(stops, tuple(filter(None, (merged, respelled, renamed))))
 
 
 def _find_route_table(path: Path) -> HeadedTable:

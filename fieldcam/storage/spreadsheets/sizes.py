@@ -9,7 +9,7 @@ from fieldcam._util.limits import MAX_FRUITS
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.storage.spreadsheets.dates import Calendar
-from fieldcam.storage.spreadsheets.headers import make_tree_names
+from fieldcam.storage.spreadsheets.headers import make_tree_names, unify_spellings
 from fieldcam.storage.spreadsheets.layouts import CaliperCell, Placeholder
 from fieldcam.storage.spreadsheets.sheets import Problems, make_table_size_error
 from fieldcam.types import Presence, SizeSource
@@ -46,10 +46,13 @@ class FruitOnDay:
     """The match confidence, for camera sizes."""
 
 
-def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
-    """Resolve the dates and tree names of the cells, and return a note on the tree names."""
+def resolve_cells(
+    cells: Sequence[CaliperCell], calendar: Calendar
+) -> tuple[list[FruitOnDay], list[str]]:
+    """Resolve the dates and tree names of the cells, and return notes on the tree names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
-    trees, note = make_tree_names([cell.tree for cell in cells])
+    refs, respelled = unify_spellings([cell.tree for cell in cells])
+    trees, renamed = make_tree_names(refs)
     if any(cell.code for cell in cells):
         cells = _apply_codes(cells, trees, calendar)
     sizes = [
@@ -68,7 +71,7 @@ def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[lis
         )
         for cell, tree in zip(cells, trees, strict=True)
     ]
-    return sizes, note
+    return sizes, [respelled, renamed]
 
 
 def _apply_codes(

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from fieldcam.storage.spreadsheets.calipers import CaliperTable, read_calipers
+from fieldcam.storage.spreadsheets.routes import read_route
 
 FIRST, SECOND = date(2026, 5, 14), date(2026, 5, 18)
 Size = float | str
@@ -89,3 +90,31 @@ def test_time_with_any_zone_is_on_the_day_as_written(tmp_path: Path, written: st
     header, *rows = make_form()
     stamped = [[written.replace("{}", str(day)[-2:]), *rest] for day, *rest in rows]
     assert_is_clean(read(tmp_path, [["Timestamp", *header[1:]], *stamped]))
+
+
+@pytest.mark.parametrize(
+    ("written", "expected"),
+    [
+        ("A1,A1,a1,A2,A 2,A2,Tree 3,3", "A1,A1,A1,A2,A2,A2,3,3"),
+        ("A1,a1,A1,A-02,A2", "A1,A1,A1,A2,A2"),
+        ("T1,1,#1,tree no. 2,2", "1,1,1,2,2"),
+        ("2-1,2.1,Row 2 Tree 1", "2-1,2-1,2-1"),
+        ("1-11,11-1,111,S1,T1,1,1+", "1-11,11-1,111,S1,T1,1,1+"),
+    ],
+)
+def test_route_has_one_tree_for_similar_spellings(
+    tmp_path: Path, written: str, expected: str
+) -> None:
+    lines = [f"{tree},{tag}" for tag, tree in enumerate(written.split(","))]
+    (tmp_path / "route.csv").write_text("\n".join(["tree,tag", *lines]))
+    route = read_route(tmp_path / "route.csv")
+    assert ",".join(stop.tree for stop in route.stops) == expected
+    assert bool(route.notes) == (written != expected)
+
+
+def test_tree_that_is_spelled_differently_on_each_visit_keeps_its_clusters(tmp_path: Path) -> None:
+    header, *rows = make_form()
+    spelled = [[day, f"Tree {tree}" if day == SECOND else tree, *rest] for day, tree, *rest in rows]
+    table = read(tmp_path, [header, *spelled])
+    assert_is_clean(table)
+    assert set(table.record.tree_of.values()) == set("12345")
