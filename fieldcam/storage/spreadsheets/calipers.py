@@ -29,9 +29,17 @@ from fieldcam.storage.spreadsheets.dates import (
     strip_time,
 )
 from fieldcam.storage.spreadsheets.groups import is_group_heading, select_group
-from fieldcam.storage.spreadsheets.headers import TREE, HeadedTable, TableRow, column_names, is_unit
+from fieldcam.storage.spreadsheets.headers import (
+    ROW,
+    TREE,
+    HeadedTable,
+    TableRow,
+    column_names,
+    is_unit,
+)
 from fieldcam.storage.spreadsheets.layouts import (
     CLUSTER,
+    DATE,
     FALLEN,
     FRUIT,
     LAYOUTS_HINT,
@@ -39,11 +47,11 @@ from fieldcam.storage.spreadsheets.layouts import (
     CaliperCell,
     find_any_table,
     find_caliper_table,
+    find_summary_rows,
     get_other_trait,
     has_dates,
     is_field_book,
     is_stray_row,
-    is_summary_row,
     list_label_columns,
     list_size_columns,
     name_fruit_by_row,
@@ -355,9 +363,13 @@ def _drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTab
             if roles.get(*(names := name_position(sheet, f"row {row.number}"))) == IGNORE:
                 ledger.leave_out(ledger.find([row.number]), names[0], Omission.USER)
                 ignored.add(row.number)
-    return _drop_rows(
-        table, lambda k: k.number in ignored or is_summary_row(k) or get_other_trait(k)
-    )
+    labels = {
+        index
+        for index, name in enumerate(table.names)
+        if name in (*ROW, *TREE, *DATE) or is_group_heading(name) or (index, name) == (0, "")
+    }
+    dropped = ignored | find_summary_rows(table, labels)
+    return _drop_rows(table, lambda row: row.number in dropped or get_other_trait(row))
 
 
 def _drop_rows(table: HeadedTable, is_dropped: Callable[[TableRow], object]) -> HeadedTable:

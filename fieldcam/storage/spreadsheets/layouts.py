@@ -5,13 +5,14 @@ paper's authors). The database export of the Field Book app is a long table with
 """
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 from enum import IntEnum
 from functools import lru_cache, partial
-from itertools import zip_longest
+from itertools import pairwise, zip_longest
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
@@ -338,11 +339,38 @@ def get_other_trait(row: TableRow) -> str | None:
     return trait if is_other else None
 
 
-def is_summary_row(row: TableRow) -> bool:
+def find_summary_rows(table: HeadedTable, labels: Set[int]) -> set[int]:
+    """Return the numbers of the rows that are labeled as a total, an average or the like.
+
+    `labels` has the indices of the other columns in which such a label may stand, beside numbers
+    of clusters and fruitlets. A tree called Max differs from one in that it has several rows.
+    """
+    summaries = {row.number for row in table.rows if _has_summary_key(row)}
+    keyed = {row.number for row in table.rows if _get_keys(row)} - summaries
+    rows = [row for row in table.sheet.rows if row.number in keyed]
+    for index in labels:
+        texts = ["".join(row.cells[index : index + 1]) for row in rows]
+        # Merged cells continue a name, too. A margin has no names.
+        continued = ("",) if table.names[index] else ()
+        names = {text for text, below in pairwise(texts) if below == text or below in continued}
+        names |= {text for text, count in Counter(texts).items() if count > len(texts) / 4}
+        summaries |= {
+            row.number
+            for row, text in zip(rows, texts, strict=True)
+            if SUMMARY.search(text) and text.upper() != "SE" and text not in names
+        }
+    return summaries
+
+
+def _get_keys(row: TableRow) -> str:
+    return " ".join(filter(None, map(row.cells.get, (*CLUSTER, *FRUIT))))
+
+
+def _has_summary_key(row: TableRow) -> bool:
     """Return whether a row has a label such as "Average" instead of a cluster or fruitlet."""
-    keys = " ".join(filter(None, map(row.cells.get, (*CLUSTER, *FRUIT))))
     is_southeast = any(row.cells.get(header, "").upper() == "SE" for header in FRUIT)
-    return not is_southeast and SUMMARY.search(keys or " ".join(row.cells.values())) is not None
+    label = _get_keys(row) or " ".join(row.cells.values())
+    return not is_southeast and SUMMARY.search(label) is not None
 
 
 def is_stray_row(table: HeadedTable, row: TableRow) -> bool:

@@ -118,3 +118,45 @@ def test_tree_that_is_spelled_differently_on_each_visit_keeps_its_clusters(tmp_p
     table = read(tmp_path, [header, *spelled])
     assert_is_clean(table)
     assert set(table.record.tree_of.values()) == set("12345")
+
+
+def make_wide(series: Series = SERIES) -> list[list[object]]:
+    """Return the rows, header first, of a table with a column for each visit and no names."""
+    rows = ([get_tree(cluster), cluster, *sizes] for cluster, sizes in series)
+    return [["Tree", "Cluster", FIRST, SECOND], *map(list[object], rows)]
+
+
+def make_numbered() -> list[list[object]]:
+    header, *rows = make_wide()
+    numbered = [[*row[:2], number, *row[2:]] for number, row in enumerate(rows, start=1)]
+    return [[*header[:2], "Fruit", *header[2:]], *numbered]
+
+
+@pytest.mark.parametrize(
+    "footer",
+    [
+        ["Total;;170;1237.3;1449.4"],
+        ["Total;40;170;1237.3;1449.4"],
+        ["Grand total:;40;;1237.3;1449.4", "Checked by Ann"],
+        ["Average;20.5;3;7.6;9.1", "MIN;1;1;5.5;5.9", "Max;40;6;10.2;13.9"],
+    ],
+)
+def test_summary_with_numbers_of_clusters_is_left_out(tmp_path: Path, footer: list[str]) -> None:
+    assert_is_clean(read(tmp_path, [*make_numbered(), *([line] for line in footer)]))
+
+
+def test_summaries_are_left_out_wherever_they_are_labeled(tmp_path: Path) -> None:
+    header, *rows = make_form()
+    rows.insert(8, [FIRST, "Tree 1 mean", 8, 8.8, 7.1, 7.3, 7.2, 7.0, 7.4])
+    rows.insert(41, ["Count", 5, 40, 40, 40, 40, 31, 19, 8])
+    assert_is_clean(read(tmp_path, [header, *rows]))
+    margin = [["", *row] for row in make_form()]
+    assert_is_clean(read(tmp_path, [*margin, ["Total", 2, 5, 40, 80, 80, 80, 62, 38, 16]]))
+
+
+def test_tree_with_the_name_of_a_summary_is_read(tmp_path: Path) -> None:
+    rows = [["Max" if tree == 5 else tree, *rest] for tree, *rest in make_numbered()]
+    assert_is_clean(read(tmp_path, rows))
+    first = next(k for k, row in enumerate(rows) if row[0] == "Max")
+    merged = [["", *rest] for _, *rest in rows[first + 1 :]]
+    assert_is_clean(read(tmp_path, [*rows[: first + 1], *merged]))
