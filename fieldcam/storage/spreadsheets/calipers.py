@@ -25,9 +25,11 @@ from fieldcam.storage.spreadsheets.dates import (
     Calendar,
     DateCell,
     is_date_like,
+    may_be_same_day,
     parse_dates,
     strip_time,
 )
+from fieldcam.storage.spreadsheets.forms import is_entry_time, is_other_event
 from fieldcam.storage.spreadsheets.groups import is_group_heading, select_group
 from fieldcam.storage.spreadsheets.headers import (
     ROW,
@@ -45,6 +47,7 @@ from fieldcam.storage.spreadsheets.layouts import (
     LAYOUTS_HINT,
     TAG,
     CaliperCell,
+    describes_visit,
     find_any_table,
     find_caliper_table,
     find_summary_rows,
@@ -66,6 +69,7 @@ from fieldcam.storage.spreadsheets.ledger import (
     Ledger,
     Omission,
     Roles,
+    ask_for_role,
     name_column,
     name_position,
 )
@@ -76,7 +80,7 @@ from fieldcam.storage.spreadsheets.readings import (
     list_readings,
 )
 from fieldcam.storage.spreadsheets.record import build_record
-from fieldcam.storage.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems
+from fieldcam.storage.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems, quote
 from fieldcam.storage.spreadsheets.sizes import (
     FruitOnDay,
     check_sizes,
@@ -93,16 +97,6 @@ _REMARK_IN_LABEL = re.compile(r"[(*?=]")
 _FIELD_BOOK_FIELD = re.compile(
     r"value|person|collector|location|geo_coordinates|number|rep|device_name|attached_\w+"
 )
-_FORM_FIELD = re.compile(
-    r"submissiondate|submitter(?:id|name)|meta[-/]instance(?:id|name)|attachments\w+|deviceid|edits"
-    r"|formversion|_id|_uuid|_index|_submission_\w+|_submitted_by|__version__"
-    r"|_parent_\w+|parent_key"
-)
-"""What ODK and KoboToolbox add to each submission. Its review state may matter, and is not here."""
-_FORM_TIME = re.compile(
-    r"start|end|timestamp|(?:start|completion)_time|(?:created|uploaded)_at|(?:creation|edit)date"
-)
-"""The headings of the times at which form apps record a submission, if its cells are dates."""
 _PARENT_COLUMNS = ("_parent_index", "parent_key", "parentglobalid")
 """What links a form's repeat group to its submissions, in KoboToolbox, ODK and Survey123."""
 Ledgers = Mapping[str | None, Ledger]
@@ -412,12 +406,40 @@ def _account_for(
             codes[cell[0]] = min(meanings)
     patterns = RowPatterns(map(_label_size, cells))
     ledger.close_formats(table, sized, patterns, roles)
+    questions.add(*_check_other_dates(table, cells, ledger))
     _leave_out_notes(table, ledger)
     has_fruit_rows = bool(table.column(FRUIT) or visit_columns(table))
     questions.add(*ledger.check_table(table, sized, labeled, has_fruit_rows))
     ledger.close_table(table, patterns)
     states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
     return [replace(k, code=states[k.address[0]]) if k.address[0] in states else k for k in cells]
+
+
+def _check_other_dates(
+    table: HeadedTable, cells: Sequence[CaliperCell], ledger: Ledger
+) -> Iterator[InputError]:
+    """Yield an error for each other column, or sheet title, that may have the visits' dates."""
+    if visit_columns(table) or (used := table.column(DATE)) is None:
+        return
+    days = {cell.address[0]: cell.day.text for cell in cells}
+    used_part = name_column(table, table.columns[used])[0]
+    for index, name in enumerate(table.names):
+        texts = {cell[0]: ledger.get_text(cell) for cell in ledger.find(days, index)}
+        is_constant = len(texts) == len(days) and len(set(texts.values())) == 1
+        is_explained = is_other_event(name) or (is_entry_time(name) and not is_entry_time(used))
+        if is_constant or is_explained or not all(map(is_date_like, texts.values())):
+            continue
+        differing = (row for row, text in texts.items() if not may_be_same_day(text, days[row]))
+        if row := next(differing, None):
+            part = name_column(table, index)[0]
+            problem = f"{part} has {quote(texts[row])}, but {used_part} has {quote(days[row])}."
+            location = table.sheet.row_location(row)
+            yield ask_for_role(location, f"{problem} Which is the visit?", part, DATE[0], IGNORE)
+    title = table.sheet.day
+    is_contradicted = title and days and not any(may_be_same_day(title, k) for k in days.values())
+    if is_contradicted and is_entry_time(used):
+        problem = f"{used_part} has other dates than the sheet's title. Which is the visit?"
+        yield ask_for_role(table.name, problem, used_part, DATE[0], IGNORE)
 
 
 def _label_size(cell: CaliperCell) -> SizeLabels:
@@ -434,12 +456,12 @@ def _has_remark(label: str, ledger: Ledger) -> bool:
 
 
 def _leave_out_notes(table: HeadedTable, ledger: Ledger) -> None:
-    """Leave out the places for notes and an app's own fields, unless they mention a mark."""
+    """Leave out the places for notes and a visit's circumstances, unless they mention a mark."""
     sheet = table.sheet
     printed = NOT_READ, LEGEND.lower()
     rows = [row.number for row in sheet.rows if row.cells[0].lower().endswith(NOT_READ)]
     columns = {k for k, name in enumerate(table.names) if name.replace("_", " ").endswith(NOT_READ)}
-    columns |= {k for k, name in enumerate(table.names) if _FORM_FIELD.fullmatch(name)}
+    columns |= {k for k in range(len(table.names)) if describes_visit(table, k)}
     below = ledger.find(row.number for row in sheet.rows[table.header.start :])
     is_export = is_field_book(table)
     if is_export:
@@ -448,7 +470,7 @@ def _leave_out_notes(table: HeadedTable, ledger: Ledger) -> None:
         sizes = {row.number for row in table.rows}
         rows += {number for number, _ in below if number not in sizes} - {table.heading}
     places = [*ledger.find(rows), *(cell for cell in below if cell[1] in columns)]
-    timed = {k for k, name in enumerate(table.names) if _FORM_TIME.fullmatch(name)}
+    timed = {k for k, name in enumerate(table.names) if is_entry_time(name)}
     places += (cell for cell in below if cell[1] in timed and is_date_like(ledger.get_text(cell)))
     ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
     still_open = set(ledger.find()).intersection(places)

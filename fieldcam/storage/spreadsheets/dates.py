@@ -45,7 +45,7 @@ class Calendar:
     """The assumptions made while parsing."""
 
 
-_CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.? ?m\b\.?| (?:vor|nach)m\.)?"
+_CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.? ?m\.?| (?:vor|nach)m\.)?"
 _OFFSET = r"(?:utc|gmt)? ?[+\u2212-]\d{1,2}(?::?\d{2})?"
 _ZONE_NAME = r"[a-z]{0,4}[tz]|utc|msk|(?:[a-z]+ ){1,4}time|[a-z]+/[a-z/ ]+"
 """A time zone such as EST, MESZ, Eastern Daylight Time or America/New_York."""
@@ -116,6 +116,14 @@ def is_date_like(text: str) -> bool:
         or bool(_parse_candidates(text))
         or _lacks_year(text)
     )
+
+
+def may_be_same_day(one: str, other: str) -> bool:
+    """Return whether two dates have the same month and day in some order of their numbers."""
+    ones, others = (
+        {(day.month, day.day) for day in _parse_candidates(text).values()} for text in (one, other)
+    )
+    return not ones.isdisjoint(others)
 
 
 def parse_dates(

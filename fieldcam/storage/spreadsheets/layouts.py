@@ -17,6 +17,7 @@ from itertools import pairwise, zip_longest
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
 from fieldcam.storage.spreadsheets.dates import DateCell, is_date_like
+from fieldcam.storage.spreadsheets.forms import is_circumstance, is_person, is_visit_date
 from fieldcam.storage.spreadsheets.headers import (
     ROW,
     TREE,
@@ -66,15 +67,8 @@ CLUSTER = (
 )
 TAG = tuple(name for name in CLUSTER if "tag" in name)
 FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id", "apple")
-DATE = (
-    "date",
-    "day",
-    "visit_date",
-    "measurement_date",
-    "date_measured",
-    "timestamp",
-    "observation_time_stamp",
-)
+DATE = ("date", "day", "timestamp", "observation_time_stamp")
+"""In order of preference. `_name_date_column` gives the first name to other headings."""
 DIAMETER = ("diameter_mm", "diameter", "diam_mm", "diam", "size_mm", "size")
 DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
     "diam.",
@@ -221,9 +215,12 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> HeadedTable | None:
     width = max(len(row.cells) for row in sheet.rows) if roles else 0
     given = {k: role for k in range(width) if (role := roles.get(*name_column(table, k)))}
     names = [*_hide_side_table(table.names), *[""] * (max(given, default=0) + 1 - len(table.names))]
+    if DATE[0] in given.values():
+        names = ["" if name == DATE[0] else name for name in names]
     for index, role in given.items():
         special = {IGNORE: "", LATERAL: f"{LATERAL}{100 + index}"}
         names[index] = special.get(role, column_names([role])[0])
+    names = _name_date_column(table, names)
     if tuple(names) != table.names:
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not _is_heading(table.names):
@@ -234,6 +231,16 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> HeadedTable | None:
     if not has_dates(table) and (table.column(FRUIT) or find_fruit_columns(table)):
         table = _add_title_column(table, DATE, _find_date)
     return _add_title_column(_split_cluster_labels(table), TREE, _find_tree)
+
+
+def _name_date_column(table: HeadedTable, names: list[str]) -> list[str]:
+    """Rename the first column such as "Date of measurement" to `date`, unless there is one."""
+    if DATE[0] in names:
+        return names
+    for index, name in enumerate(names):
+        if is_visit_date(name) and any(is_date_like(row.cells.get(name, "")) for row in table.rows):
+            return [*names[:index], DATE[0], *names[index + 1 :]]
+    return names
 
 
 def _hide_side_table(names: Sequence[str]) -> Sequence[str]:
@@ -408,6 +415,15 @@ def list_size_columns(table: HeadedTable) -> list[str]:
     return [*visit_columns(table).values()] or find_fruit_columns(table) or single
 
 
+def describes_visit(table: HeadedTable, index: int) -> bool:
+    """Return whether a column says who measured, or where, when or in which weather."""
+    name = table.names[index]
+    if is_person(name):  # "Observer 2" may also be the heading of a second measurement.
+        texts = (row.cells[name] for row in table.rows)
+        return not any(_DECIMAL.fullmatch(text) and not text.isdigit() for text in texts)
+    return is_circumstance(name, table.names)
+
+
 def is_field_book(table: HeadedTable) -> bool:
     """Return whether a table is the database export of the Field Book app."""
     return _TRAIT_VALUE in table.columns and table.column(_TRAIT) is not None
@@ -454,7 +470,7 @@ def _is_heading(names: Sequence[str]) -> bool:
     kinds = (
         any(name in CLUSTER for name in names),
         any(name in FRUIT for name in names),
-        any(name in DATE for name in names),
+        any(name in DATE or is_visit_date(name) for name in names),
         any(map(_is_size_column, names)),
     )
     return sum(kinds) >= 2
@@ -577,6 +593,7 @@ def _may_hide_fruit_names(table: HeadedTable) -> bool:
         return False
     names = *list_label_columns(table), *list_size_columns(table)
     known = {table.columns[name] for name in names}
+    known |= {index for index in range(len(table.names)) if describes_visit(table, index)}
     body = {row.number for row in table.rows}
     rows = (row.cells for row in table.sheet.rows if row.number in body)
     for index, texts in enumerate(zip_longest(*rows, fillvalue="")):

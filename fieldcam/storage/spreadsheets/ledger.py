@@ -17,6 +17,7 @@ from operator import itemgetter
 
 from fieldcam.errors import OpenPartsError
 from fieldcam.storage.spreadsheets.dates import is_date_like
+from fieldcam.storage.spreadsheets.forms import is_count
 from fieldcam.storage.spreadsheets.headers import HeadedTable
 from fieldcam.storage.spreadsheets.patterns import MAX_CODES, RowPatterns
 from fieldcam.storage.spreadsheets.sheets import (
@@ -379,7 +380,9 @@ class Ledger:
         if not (texts and part.endswith(_join(headings))):
             texts = headings + texts
         is_formula = all(FORMULA in self.sheet.formats.get(cell, ()) for cell in cells)
-        is_derived = bool(cells) and (is_formula or patterns.is_computed(values))
+        is_derived = bool(cells) and (
+            is_formula or patterns.is_computed(values) or patterns.is_count(values)
+        )
         if is_derived:
             self._add(part, Omission.HARMLESS, texts)
         elif patterns.follows_labels(values) or patterns.is_name(values):
@@ -437,6 +440,8 @@ def _is_likely(number: float) -> bool:
 def _may_be_sizes(texts: Sequence[str], heading: str) -> bool:
     """Return whether a column could hold diameters: in mm, in another unit, or among words."""
     numbers = _parse_numbers(texts)
+    if is_count(heading) and numbers and all(text.isdigit() for text in texts):
+        return False
     likely = list(filter(_is_likely, numbers))
     enough = 1 if any(number % 1 for number in likely) else MIN_SAMPLE
     if len(likely) >= max(len(numbers) / 2, enough) and "%" not in heading:

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import groupby
+from itertools import chain, groupby
 from typing import NamedTuple
 
 import numpy as np
@@ -112,6 +112,21 @@ class RowPatterns:
         if not by_day or any(not text.startswith(("#", "-")) for text in words):
             return False
         return all(_is_explained(np.array(rows)) for rows in by_day.values())
+
+    def is_count(self, values: Mapping[int, str]) -> bool:
+        """Return whether values only count their cluster's sizes, that day or on its fullest."""
+        sizes = Counter[tuple[Hashable, str]]()
+        most = Counter[Hashable]()
+        for labels in chain.from_iterable(self._rows.values()):
+            key = labels.cluster, labels.day
+            sizes[key] += labels.diameter_mm is not None
+            most[labels.cluster] = max(most[labels.cluster], sizes[key])
+        for row, text in values.items():
+            cells = self._rows.get(row, [])
+            counts = {n for k in cells for n in (sizes[k.cluster, k.day], most[k.cluster])}
+            if text not in map(str, counts):
+                return False
+        return len(values) >= MIN_COMPUTED_ROWS
 
     def single_out(self, values: Mapping[int, str]) -> tuple[frozenset[str], ...]:
         """Return the locations of the sizes with each value but the usual one.

@@ -1,13 +1,16 @@
 """Tables as people keep them give the same record as the clean table, or a message."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from datetime import date
 from pathlib import Path
 from random import Random
 
 import pytest
+from openpyxl import Workbook
 
+from fieldcam.errors import InputError
 from fieldcam.storage.spreadsheets.calipers import CaliperTable, read_calipers
+from fieldcam.storage.spreadsheets.ledger import Omission
 from fieldcam.storage.spreadsheets.routes import read_route
 
 FIRST, SECOND = date(2026, 5, 14), date(2026, 5, 18)
@@ -160,3 +163,105 @@ def test_tree_with_the_name_of_a_summary_is_read(tmp_path: Path) -> None:
     first = next(k for k, row in enumerate(rows) if row[0] == "Max")
     merged = [["", *rest] for _, *rest in rows[first + 1 :]]
     assert_is_clean(read(tmp_path, [*rows[: first + 1], *merged]))
+
+
+def make_late_form(heading: str, stamp: str = "Timestamp") -> list[list[object]]:
+    """Return a form whose second visit was submitted three days after the date in it."""
+    header, *rows = make_form()
+    late = {FIRST: "5/14/2026 19:04:11", SECOND: "5/21/2026 19:04:11"}
+    stamped = ([late[FIRST if row[0] == FIRST else SECOND], *row] for row in rows)
+    return [[stamp, heading, *header[1:]], *stamped]
+
+
+@pytest.mark.parametrize(
+    "heading",
+    [
+        "Date of measurement",
+        "Measured on",
+        "Sampling date (mm/dd/yyyy)",
+        "When were the fruitlets measured?",
+        "survey_date",
+        "Today's date",
+    ],
+)
+@pytest.mark.parametrize("stamp", ["Timestamp", "Completion time", "Date entered", "today"])
+def test_date_of_the_visit_beats_that_of_the_entry(
+    tmp_path: Path, heading: str, stamp: str
+) -> None:
+    assert_is_clean(read(tmp_path, make_late_form(heading, stamp)))
+
+
+@pytest.mark.parametrize("stamp", ["Timestamp", "Date"])
+def test_unknown_column_with_other_dates_needs_a_role(tmp_path: Path, stamp: str) -> None:
+    rows = make_late_form("Messtag", stamp)
+    with pytest.raises(InputError, match="line 42: column Messtag has '2026-05-18', but column"):
+        read(tmp_path, rows)
+    assert read(tmp_path, rows, column_Messtag="ignore").record.visits[1] == date(2026, 5, 21)
+    ignored = {f"column_{stamp}": "ignore"}
+    assert_is_clean(read(tmp_path, rows, column_Messtag="date", **ignored))
+
+
+def test_dates_that_agree_or_are_of_another_event_need_no_role(tmp_path: Path) -> None:
+    header, *rows = make_form()
+    more = [
+        ["5/14/26", "2026-05-18", "2026-05-01", *row]
+        if row[0] == FIRST
+        else ["5/18/26", "2026-05-22", "2026-05-01", *row]
+        for row in rows
+    ]
+    assert_is_clean(read(tmp_path, [["Datum", "Next visit", "Vollblüte", *header], *more]))
+
+
+def test_timestamp_does_not_beat_the_title_of_its_sheet(tmp_path: Path) -> None:
+    header, *rows = ([stamp, *rest] for stamp, _, *rest in make_late_form(""))
+    book = Workbook()
+    for title, part in (("May 14", rows[:40]), ("May 18", rows[40:])):
+        sheet = book.create_sheet(title)
+        for row in (header, *part):
+            sheet.append(row)
+    book.save(path := tmp_path / "gala 2026.xlsx")
+    with pytest.raises(InputError, match="sheet May 18: column Timestamp has other dates"):
+        read_calipers(path)
+    assert_is_clean(read_calipers(path, roles={"column Timestamp": "ignore"}))
+
+
+@pytest.mark.parametrize(
+    "headings",
+    [
+        "Temperature (C);Duration (in seconds);_gps_latitude;_gps_precision;Username",
+        "Air °C;Time spent;Lat;Long;Recorded by",
+        "Humidity;Minutes;Altitude (m);Accuracy;Email Address",
+    ],
+)
+@pytest.mark.parametrize("make_rows", [make_form, make_numbered])
+def test_circumstances_of_a_visit_are_only_noted(
+    tmp_path: Path, headings: str, make_rows: Callable[[], list[list[object]]]
+) -> None:
+    header, *rows = make_rows()
+    random = Random(1)
+    for number, row in enumerate(rows):
+        row += [round(random.uniform(5, 25), 1) for _ in range(4)]
+        row.append("ann" if number % 40 < 20 else "bo")
+    table = read(tmp_path, [[*header, headings], *rows])
+    assert_is_clean(table)
+    assert table.summary is not None
+    assert [part.reason for part in table.summary.left_out] == [Omission.NOTES]
+
+
+@pytest.mark.parametrize("heading", ["Lat", "Observer 2", "Size at 20 degrees", "Fruitlets"])
+def test_sizes_under_a_similar_heading_still_need_a_role(tmp_path: Path, heading: str) -> None:
+    header, *rows = make_form()
+    with pytest.raises(InputError, match="may be sizes"):
+        read(tmp_path, [[*header, heading], *([*row, row[3]] for row in rows)])
+
+
+@pytest.mark.parametrize("heading", ["Number of fruitlets", "# fruit", "How many are left?"])
+def test_count_of_fruitlets_matters_only_if_it_differs_from_the_sizes(
+    tmp_path: Path, heading: str
+) -> None:
+    header, *rows = make_form()
+    for row in rows:
+        row.append(sum(isinstance(cell, float) for cell in row))
+    assert_is_clean(read(tmp_path, [[*header, heading], *rows]))
+    rows[50][-1] = 9
+    assert read(tmp_path, [[*header, heading], *rows]).record.table.readings
