@@ -86,11 +86,16 @@ from fieldcam.storage.spreadsheets.sizes import (
     check_sizes,
     is_impossible,
     make_clusters_unique,
-    name_by_size_rank,
     resolve_cells,
 )
 from fieldcam.storage.spreadsheets.summary import TableSummary, summarize_days, summarize_marks
 from fieldcam.storage.spreadsheets.typos import format_typo
+from fieldcam.storage.spreadsheets.unnamed import (
+    check_unnamed,
+    name_by_place,
+    name_by_size_rank,
+    set_aside_unranked,
+)
 from fieldcam.types import BlockRecord, SizeSource
 
 _REMARK_IN_LABEL = re.compile(r"[(*?=]")
@@ -206,9 +211,19 @@ def read_calipers(
     if by_tag:
         numbered, note = _prepare_for_trial(numbered)
         notes.append(note)
-    if given.get(FRUIT_NUMBERS) == IGNORE:
+    if given.get(FRUIT_NUMBERS) == IGNORE and any(fruit.fruit for fruit in numbered):
         numbered = [replace(fruit, fruit="") for fruit in numbered]
-    named = name_by_size_rank(numbered, problems)
+    else:
+        problems.add(*check_unnamed(numbered))
+        if not by_tag:
+            has_fruit_rows = all(len(visit_columns(table)) > 1 for table in tables)
+            numbered, note = name_by_place(numbered, has_fruit_rows)
+            notes.append(note)
+    named = name_by_size_rank(numbered)
+    if not by_tag:  # A trial compares each size with the camera's, whatever its rank.
+        ranked = {fruit.cluster for fruit in numbered if not fruit.fruit}
+        named, note = set_aside_unranked(named, ranked, assumptions)
+        notes.append(note)
     if not named:
         problems.raise_if_any()
     title = block or group or escape_surrogates(path.stem)

@@ -13,8 +13,8 @@ from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.warnings import MAX_SHRUNK_MM
 from fieldcam.storage.spreadsheets.ledger import FRUIT_NUMBERS, LeftOut, Omission
 from fieldcam.storage.spreadsheets.record import build_record
-from fieldcam.storage.spreadsheets.sheets import Problems
-from fieldcam.storage.spreadsheets.sizes import MIN_MEDIAN_MM, FruitOnDay, name_by_size_rank
+from fieldcam.storage.spreadsheets.sizes import MIN_MEDIAN_MM, FruitOnDay
+from fieldcam.storage.spreadsheets.unnamed import name_by_size_rank
 from fieldcam.types import BlockRecord, Presence
 
 MIN_GROUP_CLUSTERS = 10
@@ -112,7 +112,7 @@ def _restate(
 
 def match_by_size(cells: Sequence[FruitOnDay]) -> list[FruitOnDay]:
     """Rename the fruitlets by their size rank in the cluster on each day."""
-    return name_by_size_rank([replace(fruit, fruit="") for fruit in cells], Problems(""))
+    return name_by_size_rank([replace(fruit, fruit="") for fruit in cells])
 
 
 def check_fruit_numbers(cells: Sequence[FruitOnDay]) -> Iterator[LeftOut]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
-from statistics import fmean, median
+from statistics import median
 
 from fieldcam._util.limits import MAX_FRUITS
 from fieldcam._util.text import format_count
@@ -20,8 +20,6 @@ SIZES_MM = (1.0, 90.0)
 """No apple is outside this range before harvest, but typos and codes such as 99 are."""
 MIN_MEDIAN_MM = 3.5
 """If a day's median is below this, its sizes are probably in centimeters."""
-MAX_UNNAMED = 8
-"""A cluster has up to about seven flowers. More sizes than this are accepted only with names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +117,7 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
     if len({fruit.source for fruit in sizes}) > 1:
         message = f"{name} mixes camera and caliper sizes, which have different errors."
         problems.add(InputError(message, "Put them into separate tables."))
-    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes), *_extra_sizes(sizes))
+    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
     return [
         replace(fruit, diameter_mm=None, presence=Presence.NOT_SEEN)
         if is_impossible(fruit.diameter_mm)
@@ -163,7 +161,7 @@ def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
             yield InputError(
                 f"{fruit.location}: fruit {fruit.fruit} of cluster {fruit.cluster} has a size on"
                 f" {fruit.day}, but is {before.text!r} on {before.day}"
-                f" ({_shorten_location(before.location, fruit.location)})."
+                f" ({shorten_location(before.location, fruit.location)})."
             )
 
 
@@ -179,50 +177,10 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
             yield InputError(
                 f"{fruitlet.location}: fruit {fruitlet.fruit} of cluster {fruitlet.cluster}"
                 f" on {fruitlet.day}"
-                f" is already in {_shorten_location(locations[key], fruitlet.location)}.",
+                f" is already in {shorten_location(locations[key], fruitlet.location)}.",
                 "" if fruitlet.tree else 'If a column names the tree, pass --role "column A=tree".',
             )
         locations[key] = fruitlet.location
-
-
-def _extra_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
-    """Yield errors for repeated rows and averages that would be counted as unnamed fruitlets."""
-    groups: dict[tuple[str, int, date], list[FruitOnDay]] = {}
-    for fruit in sizes:
-        if fruit.diameter_mm and not fruit.fruit:
-            groups.setdefault((fruit.tree, fruit.cluster, fruit.day), []).append(fruit)
-    remedy = "Delete the rows that are not fruitlets of this cluster, or number the fruitlets."
-    averages = []
-    for *others, last in groups.values():
-        others_mm = [fruit.diameter_mm or 0.0 for fruit in others]
-        if len(others) >= MAX_UNNAMED:
-            message = f"cluster {last.cluster} has {len(others) + 1} sizes on {last.day}."
-            yield InputError(f"{last.location}: {message}", remedy)
-        # An average may be rounded to 0.1 mm.
-        if len(set(others_mm)) > 1 and abs((last.diameter_mm or 0.0) - fmean(others_mm)) < 0.06:
-            averages.append(last)
-    if 2 * len(averages) > len(groups):
-        yield InputError(f"{averages[0].location}: most clusters end with their average.", remedy)
-
-
-def name_by_size_rank(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
-    """Name unnamed fruitlets by their size rank in the cluster on that day, "1" for the largest.
-
-    An unnamed fruitlet in a cluster whose other fruitlets have names is recorded as a problem.
-    """
-    groups: dict[tuple[int, date], list[FruitOnDay]] = {}
-    named = {fruit.cluster for fruit in sizes if fruit.fruit}
-    for fruit in sizes:
-        if not fruit.fruit and fruit.cluster in named:
-            message = f"this fruit of cluster {fruit.cluster} has no name, but the others do."
-            problems.add(InputError(f"{fruit.location}: {message}"))
-        elif not fruit.fruit:
-            groups.setdefault((fruit.cluster, fruit.day), []).append(fruit)
-    found = [fruit for fruit in sizes if fruit.fruit]
-    for group in groups.values():
-        group.sort(key=lambda fruit: -(fruit.diameter_mm or 0.0))
-        found += [replace(fruit, fruit=str(rank)) for rank, fruit in enumerate(group, start=1)]
-    return found
 
 
 def make_clusters_unique(
@@ -245,7 +203,7 @@ def make_clusters_unique(
         problems.add(
             InputError(
                 f"{here}: cluster {cluster} is on tree {other or '(unnamed)'}, but on tree"
-                f" {one or '(unnamed)'} in {_shorten_location(there, here)}. Were tags swapped?"
+                f" {one or '(unnamed)'} in {shorten_location(there, here)}. Were tags swapped?"
             )
         )
     return list(sizes), ""
@@ -265,7 +223,7 @@ def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[Fru
     return [replace(fruit, cluster=numbers[fruit.tree] + fruit.cluster) for fruit in sizes], note
 
 
-def _shorten_location(location: str, here: str) -> str:
+def shorten_location(location: str, here: str) -> str:
     """Omit the file name from a location if the message already contains it."""
     file, _, rest = location.partition(", ")
     return rest if here.startswith(f"{file}, ") and rest else location

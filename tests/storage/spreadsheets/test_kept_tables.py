@@ -1,7 +1,9 @@
 """Tables as people keep them give the same record as the clean table, or a message."""
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from datetime import date
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -265,3 +267,107 @@ def test_count_of_fruitlets_matters_only_if_it_differs_from_the_sizes(
     assert_is_clean(read(tmp_path, [[*header, heading], *rows]))
     rows[50][-1] = 9
     assert read(tmp_path, [[*header, heading], *rows]).record.table.readings
+
+
+def make_long(series: Series = SERIES) -> list[list[object]]:
+    rows: list[list[object]] = [["date", "tree", "cluster", "diameter"]]
+    for visit, day in enumerate((FIRST, SECOND)):
+        rows += [[day, get_tree(cluster), cluster, sizes[visit]] for cluster, sizes in series]
+    return rows
+
+
+def rearrange(series: Series, arrange: Callable[[list[Size]], list[Size]]) -> Series:
+    """Return the table of a crew that lists each visit's sizes in an order of its own."""
+    arranged: Series = []
+    for cluster in range(1, 41):
+        columns = (arrange(list_sizes(series, cluster, visit)) for visit in (0, 1))
+        arranged += [(cluster, sizes) for sizes in zip(*columns, strict=True)]
+    return arranged
+
+
+def sort_sizes(sizes: list[Size], sign: int = -1) -> list[Size]:
+    return sorted(sizes, key=lambda size: 99 if isinstance(size, str) else sign * size)
+
+
+def shuffle_laterals(sizes: list[Size]) -> list[Size]:
+    return [sizes[0], *Random(str(sizes)).sample(sizes[1:], len(sizes) - 1)]
+
+
+def leave_unmeasured(text: str) -> Series:
+    """Return the fruitlets with `text` for every 13th size of the second visit."""
+    return [
+        (cluster, (first, later if k % 13 or later == "fallen" else text))
+        for k, (cluster, (first, later)) in enumerate(SERIES)
+    ]
+
+
+LAYOUTS = pytest.mark.parametrize("layout", [make_wide, make_long])
+Layout = Callable[[Series], list[list[object]]]
+
+
+@LAYOUTS
+@pytest.mark.parametrize("text", ["not measured", "?", "99", "", "NA"])
+def test_unnamed_fruitlet_keeps_its_place(tmp_path: Path, layout: Layout, text: str) -> None:
+    table = read(tmp_path, layout(leave_unmeasured(text)))
+    assert list_series(table) == sorted(leave_unmeasured("not_seen"), key=str)
+    assert table.record.table.is_numbered
+
+
+def test_row_is_one_fruitlet_without_any_gap(tmp_path: Path) -> None:
+    series = [fruitlet for fruitlet in SERIES if "fallen" not in fruitlet[1]]
+    header, *rows = make_wide(series)
+    assert list_series(read(tmp_path, [header, *rows])) == sorted(series, key=str)
+    coded = [[*header, "Side"], *([*row, "NS"[k % 2]] for k, row in enumerate(rows))]
+    assert list_series(read(tmp_path, coded, fruit_numbers="ignore")) == sorted(series, key=str)
+
+
+@LAYOUTS
+@pytest.mark.parametrize("arrange", [sort_sizes, partial(sort_sizes, sign=1), shuffle_laterals])
+def test_sizes_in_an_order_of_their_own_are_matched_by_rank(
+    tmp_path: Path, layout: Layout, arrange: Callable[[list[Size]], list[Size]]
+) -> None:
+    table = read(tmp_path, layout(rearrange(SERIES, arrange)))
+    assert list_series(table) == sorted(rearrange(SERIES, sort_sizes), key=str)
+    assert not table.record.table.is_numbered
+
+
+@LAYOUTS
+@pytest.mark.parametrize("text", ["not measured", "99", ""])
+def test_sizes_beside_an_unmeasured_one_get_no_partners_by_rank(
+    tmp_path: Path, layout: Layout, text: str
+) -> None:
+    series = leave_unmeasured(text)
+    gapped = {cluster for cluster, sizes in series if text in sizes}
+    table = read(tmp_path, layout(rearrange(series, sort_sizes)))
+    ranked = rearrange(SERIES, sort_sizes)
+    rated = [fruit for fruit in list_series(table) if list(map(type, fruit[1])) == [float] * 2]
+    assert rated == sorted(
+        (k for k in ranked if k[0] not in gapped and k[1][1] != "fallen"), key=str
+    )
+    assert len(table.record.fruitlets) == len(SERIES)
+
+
+@LAYOUTS
+@pytest.mark.parametrize("paste", ["after", "at the end", "sorted", "overlap"])
+def test_repeated_rows_of_unnamed_fruitlets_are_named(
+    tmp_path: Path, layout: Layout, paste: str
+) -> None:
+    counts = Counter(cluster for cluster, _ in SERIES)
+    cluster = next(tag for tag in counts if counts[tag] == (5 if paste == "overlap" else 3))
+    series = [*SERIES, *[fruitlet for fruitlet in SERIES if fruitlet[0] == cluster][-3:]]
+    if paste != "at the end":
+        series.sort(key=lambda fruitlet: str(fruitlet) if paste == "sorted" else str(fruitlet[0]))
+    with pytest.raises(
+        InputError, match=rf"line \d+, .* sizes of cluster {cluster} on .* repeated"
+    ):
+        read(tmp_path, layout(series))
+
+
+@pytest.mark.parametrize("step_mm", [0.1, 0.5, 1.0])
+def test_sizes_that_repeat_by_chance_are_read(tmp_path: Path, step_mm: float) -> None:
+    for seed in range(3):
+        series: Series = [
+            (tag, tuple(k if isinstance(k, str) else round(k / step_mm) * step_mm for k in sizes))
+            for tag, sizes in grow_fruitlets(seed)
+        ]
+        assert len(read(tmp_path, make_long(series)).record.fruitlets) == len(series)
