@@ -39,13 +39,13 @@ class OtherBlocks:
     """The tags of each block, with the most recently visited block first."""
 
     @classmethod
-    def load(cls, store: Store, own: Block, day: date) -> Self:
+    def load(cls, store: Store, own: Block | None, day: date) -> Self:
         """Load the routes of the blocks that are in season on `day`, apart from `own`."""
         routes = {}
         for block in store.list_recent_blocks():
             # A season of the southern hemisphere spans two years.
             is_old = 0 < block.season < day.year - 1
-            if block.id == own.id or is_old:
+            if (own and block.id == own.id) or is_old:
                 continue
             tags, visit_days = load_route(store, block)
             if not is_out_of_season(day, visit_days):
@@ -56,10 +56,10 @@ class OtherBlocks:
         """Return the tags of these blocks that are not on the route of the open block."""
         return frozenset[int]().union(*self.routes.values()).difference(own.route)
 
-    def find_tag(self, tag_id: int | None, own: Season) -> ForeignTag | None:
+    def find_tag(self, tag_id: int | None, own: Season | None) -> ForeignTag | None:
         """Return a tag with its block, or None if the open block has it or no block does."""
         for block, tags in self.routes.items():
-            if tag_id in tags and tag_id not in own.route:
+            if tag_id in tags and (own is None or tag_id not in own.route):
                 return ForeignTag(tag_id, block)
         return None
 

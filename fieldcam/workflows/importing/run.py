@@ -25,6 +25,7 @@ from fieldcam.season.commands.blocks import (
     find_measured_tag_size_mm,
     find_season,
 )
+from fieldcam.season.commands.foreign_tags import OtherBlocks
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import load_comparison
 from fieldcam.season.queries.history import check_size_coverage
@@ -311,7 +312,7 @@ class _ImportJob:
         self._is_stopped = Event()
         stored = list_stored_passes(store) if store else []
         seasons = {season.block.label: season for season in store.iter_seasons()} if store else {}
-        self._validator = Validator(request, stored, seasons, set())
+        self._validator = Validator(request, stored, seasons, set(), self._load_blocks)
         self._earlier: dict[Path, list[Capture]] = {}
         self._flaws: dict[tuple[date, int], Reason] = {}
         self._flaw_of = cache_results(find_flaw)
@@ -323,6 +324,9 @@ class _ImportJob:
         """Stop the work in the background."""
         self._is_stopped.set()
         self._analysis.close()
+
+    def _load_blocks(self, day: date) -> OtherBlocks:
+        return OtherBlocks.load(self._store, None, day) if self._store else OtherBlocks()
 
     def _resolve_tag_size(self) -> float | None:
         """Return the tags' measured size, or None if a stereo camera does without it."""

@@ -1,7 +1,7 @@
 """Validation of an import's passes: each is accepted, already stored, or held back."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -10,6 +10,7 @@ from operator import attrgetter
 
 from fieldcam.errors import InputError
 from fieldcam.season.commands.blocks import is_out_of_season
+from fieldcam.season.commands.foreign_tags import OtherBlocks
 from fieldcam.storage.journal.events import Footage
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
@@ -54,6 +55,8 @@ class Validator:
     """By the label of their block."""
     replaced: set[Capture]
     """The captures of the same files, if their import is to be replaced."""
+    load_blocks: Callable[[date], OtherBlocks]
+    """Loads the tags of all blocks that are in season on a day."""
     decisions: dict[NewPass, Decision] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -66,6 +69,8 @@ class Validator:
         for block, season in self.seasons.items():
             for footage in (*season.left_out, *map(locate_footage, season.withdrawn.values())):
                 self._excluded[block, footage.tag_id].append(footage)
+        self._load_blocks = cache(self.load_blocks)
+        self._with_own_tags = {block for block, season in self.seasons.items() if season.route}
         self._is_copy = cache(is_copy)
         self._find_contradiction = cache(find_contradiction)
 
@@ -105,12 +110,20 @@ class Validator:
         return is_overridden and self.describe_difference(new, stored) is not None
 
     def add(self, new: NewPass) -> None:
-        """Validate one more pass, and again the others of its tag.
+        """Validate one more pass, and again the others that it may affect.
 
         It must be analyzed if it `needs_analysis`. Of two copies, the earlier is the original.
         """
         self.decisions[new] = Decision(Outcome.HELD)
-        passes = [new_pass for new_pass in self.decisions if new_pass.tag_id == new.tag_id]
+        tags = {new.tag_id}
+        if new.block not in self._with_own_tags and self._find_owner(new) is None:
+            self._with_own_tags.add(new.block)
+            tags.update(new_pass.tag_id for new_pass in self.decisions)
+        for tag_id in sorted(tags):
+            self._validate_tag(tag_id)
+
+    def _validate_tag(self, tag_id: int) -> None:
+        passes = [new_pass for new_pass in self.decisions if new_pass.tag_id == tag_id]
         originals: list[NewPass] = []
         for new_pass in passes:
             decision = self.decisions[new_pass] = self._validate_individually(new_pass, originals)
@@ -214,6 +227,14 @@ class Validator:
                 yield HoldCode.COPY, text, None
         if new.hold_reason is not None:
             yield new.hold_reason.kind, new.hold_reason.text, None
+        # A new block whose tags are all another's has been given the same numbers.
+        owner = self._find_owner(new) if new.block in self._with_own_tags else None
+        if owner is not None:
+            text = (
+                f'Tag {new.tag_id} belongs to block {owner}. Import it with --block "{owner}",'
+                " unless both blocks have a tag with this number."
+            )
+            yield HoldCode.OFF_ROUTE, text, None
         if (season := self.seasons.get(new.block)) is not None:
             days = self._list_kept_days(season)
             if is_out_of_season(new.day, days):
@@ -223,7 +244,8 @@ class Validator:
                     " another block."
                 )
                 yield HoldCode.NO_DATE, text, None
-            if season.is_planned and new.is_filmed and new.tag_id not in season.route:
+            is_off_route = season.is_planned and new.is_filmed and new.tag_id not in season.route
+            if is_off_route and owner is None:
                 yield HoldCode.OFF_ROUTE, f"Tag {new.tag_id} is not on the block's route.", None
         results = (
             capture.result for capture in self.replaced if capture.taken.tag_expected == new.tag_id
@@ -234,6 +256,17 @@ class Validator:
                 reasons = (reason.text for verdict in verdicts for reason in verdict.reasons)
                 text = f"The earlier import has good photos, and this one none. {next(reasons, '')}"
                 yield HoldCode.WORSE, text, None
+
+    def _find_owner(self, new: NewPass) -> str | None:
+        """Return the other block that has a pass's tag, if its own block lacks that tag."""
+        foreign = self._load_blocks(new.day).find_tag(new.tag_id, self.seasons.get(new.block))
+        if foreign is None:
+            return None
+        owner = foreign.block.label
+        passes = {k for k in self.stored if (k.block, k.tag_id) == (owner, new.tag_id)}
+        # An import into the wrong block, which this one corrects, does not make the tag its own.
+        is_moved = passes and passes.isdisjoint(self._list_stored(new))
+        return None if is_moved and not self.seasons[owner].is_planned else owner
 
     def _list_kept_days(self, season: StoredSeason) -> list[date]:
         """Return the days of the visits that keep anything after this import's replacements."""

@@ -265,7 +265,7 @@ def test_stored_pass_moves_to_another_block_with_its_tag_size_and_stays(phone: P
 
 def test_replacement_that_is_held_back_withdraws_nothing(phone: Phone) -> None:
     phone.run(phone.film("south.mov", FIRST, ELSEWHERE), block="South")
-    phone.run(clip := phone.film("1.mov", FIRST, Loop(), Loop(9)))
+    phone.run(clip := phone.film("1.mov", FIRST, Loop(), Loop(9)), is_forced=True)  # Both have 8.
     assert len(phone.run(clip, block="South", replaces=True).held) == 1
     assert list(phone.list_sizes()) == [(FIRST, 8)] and (FIRST, 9) in phone.list_sizes("South")
 
@@ -295,3 +295,45 @@ def test_several_workers_analyze_at_once_and_rule_in_order(
     phone.film("2.mov", SECOND, GROWN)
     phone.film("3.mov", SECOND + timedelta(days=1), GROWN)
     assert list_outcomes(phone.run()) == {"1.mov": "measured", "2.mov": "measured", "3.mov": "held"}
+
+
+def import_two_blocks(phone: Phone) -> None:
+    phone.run(phone.film("north.mov", FIRST, Loop()))
+    phone.run(phone.film("south.mov", FIRST, Loop(9)), block="South")
+
+
+def test_loop_of_another_blocks_tag_is_held(phone: Phone) -> None:
+    import_two_blocks(phone)
+    both = phone.film("both.mov", SECOND, GROWN, Loop(9, growth_mm=2, hand=1), Loop(10))
+    (held,) = phone.run(both).held
+    assert held.note.startswith('Tag 9 belongs to block South. Import it with --block "South"')
+    assert set(phone.list_sizes()) == {(FIRST, 8), (SECOND, 8), (SECOND, 10)}
+    phone.run(both, block="South")
+    assert set(phone.list_sizes("South")) == {(FIRST, 9), (SECOND, 9)}
+
+
+def test_tag_that_both_blocks_have_is_asked_about_once(phone: Phone) -> None:
+    import_two_blocks(phone)
+    phone.run(phone.film("own.mov", FIRST, Loop(9, growth_mm=-1, hand=2)), is_forced=True)
+    phone.run(phone.film("later.mov", SECOND, Loop(9, growth_mm=2, hand=4)))
+    assert (SECOND, 9) in phone.list_sizes()
+
+
+@pytest.mark.parametrize(("tags", "stored"), [((8, 9), {8, 9}), ((8, 10), {10}), ((10, 8), {10})])
+def test_new_block_may_have_the_same_numbers_but_no_stray_tag(
+    phone: Phone, tags: tuple[int, int], stored: set[int]
+) -> None:
+    import_two_blocks(phone)
+    video = phone.film(
+        "east.mov", FIRST, *(Loop(tag, is_other_cluster=True, hand=2) for tag in tags)
+    )
+    phone.run(video, block="East")
+    assert {tag for _, tag in phone.list_sizes("East")} == stored
+
+
+def test_import_into_the_wrong_block_does_not_make_the_tag_its_own(phone: Phone) -> None:
+    import_two_blocks(phone)
+    video = phone.film("more.mov", FIRST, Loop(10))
+    phone.run(video)
+    assert not phone.run(video, block="South", replaces=True).held
+    assert set(phone.list_sizes("South")) == {(FIRST, 9), (FIRST, 10)}
