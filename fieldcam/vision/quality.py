@@ -15,6 +15,7 @@ shifts all of them equally.
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 
 import cv2
 import numpy as np
@@ -32,7 +33,7 @@ from fieldcam.types import (
     StereoPair,
     TagPose,
 )
-from fieldcam.vision.calibration.drift import compute_tag_size_error
+from fieldcam.vision.calibration.drift import TAG_SIZE_BIAS, compute_tag_size_error
 from fieldcam.vision.calibration.rectification import as_gray
 
 COARSE_FACTOR = 4
@@ -69,6 +70,9 @@ NORMAL_WIDTH = 1.683
 """The distance between `LOW` and `HIGH` on a blurred step, in standard deviations."""
 MIN_RISE = 12.0
 """In gray levels. Fainter edges are ignored."""
+TAG_CELLS, CELL_SAMPLES = 8, 16
+"""The cells across a tag's black square, whose border is one cell wide, and the samples in each."""
+MIN_BORDER_PROFILES = 4
 FINE_PX, COARSE_PX = 1.0, 2.0
 """The two Gaussian blurs at which scene edges are compared."""
 DIRECTIONS = 4
@@ -284,6 +288,8 @@ class Quality:
     depth_fraction: float
     """The fraction of fruitlet pixels that have a disparity."""
     matches: PatchMatches
+    tag_bleed: float | None = None
+    """The relative error of the tag's side that white bleeding into its border causes."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -317,12 +323,18 @@ class PhotoEvidence:
     """Whether the right image shows the left one's corners where the disparity map predicts."""
 
     @property
+    def bleed_corrected_tag_mm(self) -> float:
+        """The printed tag side, less any bleed beyond the usual `TAG_SIZE_BIAS`."""
+        bleed = self.quality.tag_bleed
+        return self.tag_size_mm if bleed is None else self.tag_size_mm * (1 + bleed - TAG_SIZE_BIAS)
+
+    @property
     def tag_size_error(self) -> float | None:
-        """The tag side's (measured - printed) / printed, or None if it was not triangulated."""
+        """The tag side's (measured - printed) / printed at the usual bleed, or None if unknown."""
         if self.tag is None or self.right_tag is None:
             return None
         return compute_tag_size_error(
-            (self.tag, self.right_tag), self.calibration, self.tag_size_mm
+            (self.tag, self.right_tag), self.calibration, self.bleed_corrected_tag_mm
         )
 
     @property
@@ -344,6 +356,37 @@ def measure_tag_blur_px(gray: ImageU8, tag: TagPose) -> float | None:
     pairs = [[s for s in (sides[i], sides[i + 2]) if s is not None] for i in range(2)]
     blurs = [min(pair) for pair in pairs if pair]
     return max(blurs) if len(blurs) == 2 else None
+
+
+def measure_tag_bleed(gray: ImageU8, tag: TagPose) -> float | None:
+    """Measure by which fraction bright or soft light changes a tag's side in an (H, W) image.
+
+    White bleeds into the black border from outside and from the white cells inside alike, so the
+    border's center line stays where it is while the corners move inward.
+
+    Returns:
+        The relative change, which is negative for a tag that looks smaller, or None if too little
+        of the border is clear.
+    """
+    side = TAG_CELLS * CELL_SAMPLES
+    margin = CELL_SAMPLES // 2
+    square = np.array([(0, side), (side, side), (side, 0), (0, 0)], np.float32) + margin - 0.5
+    homography = cv2.getPerspectiveTransform(np.array(tag.corners_px, np.float32), square)
+    card = cv2.warpPerspective(gray, homography, (side + 2 * margin,) * 2).astype(np.float64)
+    depths = (np.arange(2 * CELL_SAMPLES) + 0.5 - margin) / CELL_SAMPLES
+    centers = []
+    for turn, cell in product(range(4), range(1, TAG_CELLS - 1)):
+        middle = margin + cell * CELL_SAMPLES + CELL_SAMPLES // 2
+        strip = np.rot90(card, turn)[middle - margin // 2 : middle + margin // 2, : len(depths)]
+        profile = strip.mean(axis=0)
+        dimmer, brighter = sorted(profile[[0, -1]] - profile.min())
+        if dimmer > max(MIN_RISE, HIGH * brighter):  # The border has white on both sides here.
+            darkness = (profile.min() + dimmer - profile).clip(min=0)
+            centers.append(np.average(depths, weights=darkness))
+    if len(centers) < MIN_BORDER_PROFILES:
+        return None
+    # Opposite center lines are one cell less apart than the square is wide.
+    return (TAG_CELLS - 1) / (TAG_CELLS - 2 * float(np.median(centers))) - 1
 
 
 def measure_edge_blur_px(gray: ImageU8) -> float | None:
@@ -440,6 +483,7 @@ def measure_pair_quality(pair: StereoPair, region: Region, tag: TagPose | None) 
         edge_blur_px=_measure_region_blur_px(around) if tag_blur is None else None,
         depth_fraction=0.0,
         matches=match_patches(left, right, evaluated),
+        tag_bleed=None if tag is None else measure_tag_bleed(left, tag),
     )
 
 

@@ -286,9 +286,11 @@ def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Finding | 
     """Check for calibration drift or mismatched images, from the tag in both."""
     # A leaf or a shadow on the tag's border moves its corners, although the scene is aligned.
     rows_px = 0.0 if evidence.is_disparity_confirmed else row_disagreement_px(match)
-    size_error = compute_shared_size_error(match, evidence.calibration, evidence.tag_size_mm)
+    size_error = compute_shared_size_error(
+        match, evidence.calibration, evidence.tag_size_mm, evidence.bleed_corrected_tag_mm
+    )
     excess_size_error = compute_excess_size_error(size_error)
-    is_resized = size_error is None or abs(remove_size_bias(size_error)) > MOVED_SIZE
+    is_resized = excess_size_error > MOVED_SIZE
     has_moved = is_resized or evidence.quality.matches.has_vertical_parallax
     is_far_off = rows_px > MISPAIRED_ROWS_PX or excess_size_error > MISPAIRED_SIZE
     hint = ""

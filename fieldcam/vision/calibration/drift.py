@@ -1,7 +1,7 @@
 """Detection of calibration drift from a tag of known size.
 
 The printed tag is the only object of known size, and both cameras see it. A wrong side length
-indicates a wrong baseline or focal length. Corners on different rows indicate that the cameras have
+indicates a wrong baseline or print scale. Corners on different rows indicate that the cameras have
 rotated relative to each other.
 """
 
@@ -17,8 +17,8 @@ from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Calibration, Floats, Tag
 Corners = npt.NDArray[np.float64]
 TAG_SIZE_BIAS = -0.0055
 """The camera's gamma makes white bleed into black, even with a perfect calibration."""
-BLEEDING = 0.015
-"""The extra bleed in bright or soft images, which makes the tag look smaller."""
+MAX_SIDE_SPREAD = 0.03
+"""Sides that differ by more have a misplaced corner. Within this, it moves their median by 1.5%."""
 DRIFT_SIZE = 0.02
 """A larger relative size error is not noise. Fruitlet sizes have the same relative error."""
 TagMatch = tuple[TagPose, TagPose]
@@ -45,16 +45,20 @@ def compute_tag_size_error(
 
 
 def compute_shared_size_error(
-    match: TagMatch, calibration: Calibration, tag_size_mm: float
+    match: TagMatch, calibration: Calibration, tag_size_mm: float, bleed_corrected_mm: float
 ) -> float | None:
-    """Return the part of `compute_tag_size_error` that all four sides show.
+    """Return the part of `compute_tag_size_error` that no single corner explains.
 
     A drift scales all sides alike. On a tilted or partly covered card, one corner's wrong depth
-    can lengthen a side by a tenth, but it leaves two sides as they are.
+    can lengthen a side by a tenth, but it leaves two sides as they are. Such a corner also spoils
+    the measurement of the bleed, by which `bleed_corrected_mm` differs from the printed size.
     """
     if (sides_mm := _triangulate_sides_mm(match, calibration)) is None:
         return None
-    errors = sides_mm / tag_size_mm - 1.0
+    errors = sides_mm / bleed_corrected_mm - 1.0
+    if np.ptp(errors) <= MAX_SIDE_SPREAD:
+        return float(np.median(errors))
+    errors = np.append(errors, sides_mm / tag_size_mm - 1.0)
     return float(np.clip(TAG_SIZE_BIAS, errors.min(), errors.max()))
 
 
@@ -76,16 +80,8 @@ def remove_size_bias(size_error: float) -> float:
 
 
 def compute_excess_size_error(size_error: float | None) -> float:
-    """Return the part of a relative tag size error that image blur cannot explain.
-
-    White bleeding into the tag's black border makes it look smaller, so undersize is forgiven up to
-    `BLEEDING`, after the gamma bias is removed. The result is never negative. It is 1.0 if
-    `size_error` is None.
-    """
-    if size_error is None:
-        return 1.0
-    off = remove_size_bias(size_error)
-    return off if off > 0 else max(-off - BLEEDING, 0.0)
+    """Return the magnitude of a relative tag size error without the gamma bias; 1.0 for None."""
+    return 1.0 if size_error is None else abs(remove_size_bias(size_error))
 
 
 def row_disagreement_px(match: TagMatch) -> float:
