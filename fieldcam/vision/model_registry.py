@@ -194,16 +194,13 @@ def verify_model(model: ModelFile) -> None:
             raise ModelError(f"{SPURS_PATH} does not match its manifest.", "Reinstall fieldcam.")
 
 
-def add_model(
-    role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
-) -> SegmentationModel | StereoModel:
+def add_model(role: NetworkRole, source: Path, data: Path) -> SegmentationModel | StereoModel:
     """Copy a custom network to DATA/models, where it overrides the bundled one.
 
     Its parameters (score_threshold, or search_px, multiple and scale) are read from the sidecar
-    `<source>.json` that the export tools write. Without a sidecar, they are copied from the network
-    that it replaces.
+    `<source>.json` that the export tools write.
     """
-    added = describe_model(role, source, data, shipped)
+    added = describe_model(role, source, data)
     content = _read(source)
     write_durably(added.path, content)
     set_custom_entry(data, role, added.metadata)
@@ -219,15 +216,13 @@ def set_custom_entry(data: Path, role: NetworkRole, entry: Mapping[str, Any] | N
     write_durably(folder / MANIFEST_NAME, json.dumps(manifest, indent=2).encode() + b"\n")
 
 
-def describe_model(
-    role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
-) -> SegmentationModel | StereoModel:
+def describe_model(role: NetworkRole, source: Path, data: Path) -> SegmentationModel | StereoModel:
     """Return the entry that `add_model` would create, without writing anything."""
     if not _read(source):
         raise InputError(f"{source} is empty.", "Specify an ONNX file.")
     digest = hash_file(source)
     target = models_folder(data) / f"{role}-{digest[:12]}.onnx"
-    metadata = _read_sidecar(source) or _inherit_settings(role, data, shipped)
+    metadata = _read_sidecar(source)
     metadata |= {"file": target.name, "sha256": digest, "added_from": source.name}
     model = ModelFile(role, target, digest, Origin.USER, dict(metadata))
     if role is NetworkRole.SEGMENTATION:
@@ -235,28 +230,22 @@ def describe_model(
     return _parse_settings(model, StereoModel)
 
 
-def _inherit_settings(role: NetworkRole, data: Path, shipped: Path | None) -> dict[str, Any]:
-    """Return the parameters of the current network for a role, for its replacement to use."""
-    replaced = find_models(data, shipped)
-    if role is NetworkRole.SEGMENTATION:
-        return {"score_threshold": replaced.segmentation.score_threshold}
-    stereo = replaced.stereo
-    return {"search_px": stereo.search_px, "multiple": stereo.multiple, "scale": stereo.scale}
-
-
 def get_sidecar_path(source: Path) -> Path:
     """Return the path of the JSON sidecar that holds a network's parameters."""
     return source.with_name(f"{source.name}.json")
 
 
-def _read_sidecar(source: Path) -> dict[str, Any] | None:
-    """Read the JSON parameters next to a network file, or return None if there are none.
+def _read_sidecar(source: Path) -> dict[str, Any]:
+    """Read the JSON parameters next to a network file.
 
-    Raise InputError if the file is unreadable or not a JSON object.
+    Raise InputError if the file is missing, unreadable or not a JSON object.
     """
     path = get_sidecar_path(source)
     if not path.exists():
-        return None
+        raise InputError(
+            f"{path.name} is missing, and the sizes depend on the settings in it.",
+            "The export tools write it with the network. Copy it into the same folder.",
+        )
     try:
         metadata = json.loads(path.read_bytes())
     except (OSError, ValueError) as error:

@@ -18,7 +18,6 @@ from fieldcam.vision.model_registry import (
     add_model,
     describe_model,
     find_models,
-    get_sidecar_path,
     verify_model,
 )
 
@@ -61,18 +60,12 @@ def add(
 
     Args:
         role: The network's task.
-        file: An ONNX file from the export tools.
+        file: An ONNX file from the export tools, with its `.onnx.json` file beside it.
     """
     data = resolve_data_path(data)
     check_network(describe_model(role, file, data), file)
     added = add_model(role, file, data)
     emit_either(as_json, _model_to_dict(added), [f"{added.role}: {added.path}"])
-    if not (description := get_sidecar_path(file)).exists():
-        narrate(
-            f"{description.name} was not found, so the previous network's settings were"
-            " reused. Sizes will be wrong if those settings do not apply. Add the network"
-            " again with that file next to it."
-        )
 
 
 def _find_problem(model: ModelFile) -> ModelError | None:

@@ -35,7 +35,9 @@ def write_sidecar(file: Path, model: ModelFile) -> None:
 def test_network_with_wrong_outputs_is_rejected(
     capsys: Capture, tmp_path: Path, name: str, sentence: str
 ) -> None:
-    assert sentence in get_rejection(capsys, tmp_path / "data", "segmentation", GOLDEN / name)
+    (file := tmp_path / name).write_bytes((GOLDEN / name).read_bytes())
+    get_sidecar_path(file).write_text(json.dumps({"score_threshold": 0.5}))
+    assert sentence in get_rejection(capsys, tmp_path / "data", "segmentation", file)
 
 
 @pytest.mark.export

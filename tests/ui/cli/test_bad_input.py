@@ -317,7 +317,10 @@ def test_network_that_does_not_fit_role_is_not_added(
     models, data = find_models(), tmp_path / "data"
     other = models.stereo if role == "segmentation" else models.segmentation
     (tmp_path / "hello.onnx").write_text("hello")
-    for wrong in (other.path, tmp_path / "hello.onnx"):
+    (tmp_path / "other.onnx").write_bytes(other.path.read_bytes())
+    settings = '{"score_threshold": 0.5, "search_px": 32, "multiple": 16, "scale": 0.5}'
+    for wrong in (tmp_path / "other.onnx", tmp_path / "hello.onnx"):
+        wrong.with_suffix(".onnx.json").write_text(settings)
         assert wrong.name in get_rejection(capsys, "models", "add", role, wrong, "--data", data)
     assert not data.exists()
 

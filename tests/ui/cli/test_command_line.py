@@ -163,6 +163,7 @@ def test_models_list_verify_and_add(capsys: Capture, tmp_path: Path, data: Path)
     assert code == ExitCode.OK and json.loads(out)["ok"] is True
     better = tmp_path / "better.onnx"
     better.write_bytes(find_models().stereo.path.read_bytes())
+    (tmp_path / "better.onnx.json").write_text(json.dumps(dict(find_models().stereo.metadata)))
     code, out, _ = run(capsys, "models", "add", "stereo", better, "--json", "--data", data)
     assert code == ExitCode.OK
     _, listed, _ = run(capsys, "models", "list", "--json", "--data", data)

@@ -123,7 +123,7 @@ def test_added_network_overrides_bundled_one(shipped: Path, tmp_path: Path) -> N
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     (tmp_path / "mine.onnx.json").write_text(json.dumps({"score_threshold": 0.7}))
-    add_model(NetworkRole.SEGMENTATION, own, data, shipped)
+    add_model(NetworkRole.SEGMENTATION, own, data)
     own.unlink()
     models = find_models(data, shipped)
     assert models.segmentation.origin is Origin.USER
@@ -134,41 +134,40 @@ def test_added_network_overrides_bundled_one(shipped: Path, tmp_path: Path) -> N
     verify_model(models.segmentation)
 
 
-def test_added_network_without_sidecar_inherits_settings(shipped: Path, tmp_path: Path) -> None:
+def test_network_without_its_settings_is_rejected(tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
-    added = add_model(NetworkRole.STEREO, own, data, shipped)
-    assert added == find_models(data, shipped).stereo
-    assert find_models(data, shipped).stereo.search_px == 32
+    with pytest.raises(InputError, match=r"mine\.onnx\.json is missing"):
+        add_model(NetworkRole.STEREO, own, data)
+    assert not data.exists()
 
 
 def test_two_added_networks_need_no_bundled_ones(shipped: Path, tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
-    for role in NetworkRole:
-        add_model(role, own, data, shipped)
+    for model in find_models(shipped=shipped).files:
+        (tmp_path / "mine.onnx.json").write_text(json.dumps(dict(model.metadata)))
+        add_model(model.role, own, data)
     models = find_models(data, tmp_path / "nowhere")
     assert models.notice == CUSTOM_NETWORKS_NOTICE
 
 
 @pytest.mark.parametrize("content", [None, b""])
-def test_add_without_a_network_is_rejected(
-    shipped: Path, tmp_path: Path, content: bytes | None
-) -> None:
+def test_add_without_a_network_is_rejected(tmp_path: Path, content: bytes | None) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     if content is not None:
         own.write_bytes(content)
     with pytest.raises(InputError):
-        add_model(NetworkRole.STEREO, own, data, shipped)
+        add_model(NetworkRole.STEREO, own, data)
     assert not data.exists()
 
 
-def test_sidecar_without_settings_is_rejected(shipped: Path, tmp_path: Path) -> None:
+def test_sidecar_without_settings_is_rejected(tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     (tmp_path / "mine.onnx.json").write_text(json.dumps({"search_px": 20}))
     with pytest.raises(ModelError, match="multiple"):
-        add_model(NetworkRole.STEREO, own, data, shipped)
+        add_model(NetworkRole.STEREO, own, data)
     assert not data.exists()
 
 
