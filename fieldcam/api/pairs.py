@@ -31,6 +31,7 @@ from fieldcam.types import (
     Calibration,
     Detection,
     Expectation,
+    Flag,
     ImageU8,
     Matcher,
     Method,
@@ -50,6 +51,18 @@ if TYPE_CHECKING:
 
 _loaded_pipeline: list[tuple[Models, Pipeline]] = []
 """The networks of the last call to `size`, if any; loading them takes about a second."""
+_CLUSTER_REASONS = frozenset(
+    {
+        ReasonCode.NO_TAG,
+        ReasonCode.WRONG_TAG,
+        ReasonCode.SEVERAL_TAGS,
+        ReasonCode.NO_FRUITLETS,
+        ReasonCode.CUT_BY_BORDER,
+        ReasonCode.MORE_THAN_BEFORE,
+        ReasonCode.FEWER_THAN_BEFORE,
+    }
+)
+"""The reasons that doubt which fruitlets are the cluster's. All others doubt the measurements."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -77,8 +90,35 @@ class SizeResult:
         """All detected fruitlets; `in_target` marks those of the tagged cluster.
 
         `diameter_mm` and `sd_mm` are None if a fruitlet could not be sized, and `flags` says why.
+        The flag "unreliable" means that the verdict distrusts its size.
         """
-        return self.analysis.fruitlets
+        unreliable = self.unreliable_diameters_mm
+        return tuple(
+            replace(fruit, diameter_mm=None, sd_mm=None, flags=(Flag.UNRELIABLE, *fruit.flags))
+            if fruit.id in unreliable
+            else fruit
+            for fruit in self.analysis.fruitlets
+        )
+
+    @property
+    def unreliable_diameters_mm(self) -> dict[int, float]:
+        """The sizes that the verdict distrusts, by fruitlet ID, for finding the cause.
+
+        "retake" distrusts every size, and so does "confirm" if it is about the calibration. A fruit
+        at a given point or span keeps its size if only the tag or the cluster is in doubt.
+        """
+        is_measured_well = all(reason.code in _CLUSTER_REASONS for reason in self.verdict.reasons)
+        if is_measured_well and self.verdict.status is not Status.RETAKE:
+            return {}
+        return {
+            fruit.id: fruit.diameter_mm
+            for fruit in self.analysis.fruitlets
+            if fruit.diameter_mm and not (is_measured_well and Flag.MANUAL in fruit.flags)
+        }
+
+    @property
+    def _trusted_analysis(self) -> AnalysisResult:
+        return replace(self.analysis, fruitlets=self.fruitlets)
 
     @property
     def fruitlets_at_points(self) -> tuple[Detection | None, ...]:
@@ -93,8 +133,13 @@ class SizeResult:
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
         from fieldcam.report.documents.result import result_document
+        from fieldcam.storage.formats.output import round_optional
 
-        return to_plain(result_document(self.analysis, self.points_px, self.spans_px))
+        document = to_plain(result_document(self._trusted_analysis, self.points_px, self.spans_px))
+        unreliable_mm = self.unreliable_diameters_mm
+        for fruitlet in document["fruitlets"]:
+            fruitlet["unreliable_mm"] = round_optional(unreliable_mm.get(fruitlet["id"]), 3)
+        return document
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet, with the pair's tag and verdict, for a data frame."""
@@ -109,11 +154,11 @@ class SizeResult:
         """
         from fieldcam.report.overlay import draw_overlay
 
-        return draw_overlay(self.image, self.analysis, self.disclaimer)
+        return draw_overlay(self.image, self._trusted_analysis, self.disclaimer)
 
     def __repr__(self) -> str:
         tag = self.analysis.tag
-        target = self.analysis.target
+        target = self._trusted_analysis.target
         sized = sum(fruitlet.diameter_mm is not None for fruitlet in target)
         where = "no tag" if tag is None else f"tag {tag.id}"
         return f"<SizeResult {self.verdict.status}, {where}, {sized} of {len(target)} sized>"
@@ -180,7 +225,7 @@ def size(
             `FIELDCAM_DATA`, or else the user's data folder.
 
     Returns:
-        The result, whatever its verdict. Check `verdict.status` before using the sizes.
+        The result, whatever its verdict. A size that the verdict distrusts is None.
 
     Raises:
         InputError: If an argument, an image, the calibration or a network cannot be used, or if a

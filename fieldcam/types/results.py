@@ -188,6 +188,8 @@ class Flag(StrEnum):
     OUTLIER = "outlier"
     UNCERTAIN = "uncertain"
     """The fruitlet has a low score or was added from a point, and its outline is too uncertain."""
+    UNRELIABLE = "unreliable"
+    """The photo's verdict distrusts the size. Only `SizeResult` sets this; it is never stored."""
     MANUAL = "manual"
     """The user pointed at this fruitlet, or marked its edges."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -159,7 +160,12 @@ def size(
         for (x, y), detection in at_points
         if detection is None
     ]
-    lines = (*format_result(result.analysis), *refused, "", result.disclaimer)
+    lines = (
+        *format_result(replace(result.analysis, fruitlets=result.fruitlets)),
+        *refused,
+        "",
+        result.disclaimer,
+    )
     emit_either(as_json, result.to_dict(), lines)
 
 
