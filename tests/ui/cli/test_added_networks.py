@@ -14,6 +14,9 @@ GOLDEN = Path(__file__).parents[2] / "golden"
 
 
 def get_rejection(capsys: Capture, data: Path, role: str, file: Path) -> str:
+    if not get_sidecar_path(file).exists():
+        settings = {"score_threshold": 0.5, "search_px": 32, "multiple": 16, "scale": 0.5}
+        get_sidecar_path(file).write_text(json.dumps(settings))
     assert main(["--data", str(data), "models", "add", role, str(file)]) == ExitCode.BAD_INPUT
     assert not data.exists()
     stderr = capsys.readouterr().err
@@ -36,7 +39,6 @@ def test_network_with_wrong_outputs_is_rejected(
     capsys: Capture, tmp_path: Path, name: str, sentence: str
 ) -> None:
     (file := tmp_path / name).write_bytes((GOLDEN / name).read_bytes())
-    get_sidecar_path(file).write_text(json.dumps({"score_threshold": 0.5}))
     assert sentence in get_rejection(capsys, tmp_path / "data", "segmentation", file)
 
 
