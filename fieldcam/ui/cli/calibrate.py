@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Literal
+from shlex import quote
+from typing import TYPE_CHECKING, Annotated, Any, Literal, Self
 
+import msgspec
 from cyclopts import Parameter
 
 from fieldcam._util.command_line import Json, PositiveCount, Switch, parse_with
 from fieldcam._util.text import format_table
 from fieldcam.errors import InputError
 from fieldcam.types.plausibility import BOARD_SQUARE_MM
-from fieldcam.ui.cli.console import emit_either, is_terminal, narrate, show_progress
+from fieldcam.ui.cli.console import ask_yes, emit_either, is_terminal, narrate, show_progress
 from fieldcam.ui.cli.options import DataFolder, PaperSize, parse_plausible
 from fieldcam.ui.cli.print_tags import PRINT_HINT
 
@@ -26,6 +29,10 @@ if TYPE_CHECKING:
 
 OWN_SQUARES, OWN_SQUARE_MM = (9, 6), 20.0
 """The board that `--print-board` makes by default."""
+ASSUMED_SQUARES = (
+    f"This assumes squares of {OWN_SQUARE_MM:g} mm, and every diameter depends on that. Measure"
+    " yours, and calibrate again with --square-mm."
+)
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
 ZED_FILE = re.compile(r"SN0*(\d+).*\.conf", re.ASCII | re.IGNORECASE)
 COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
@@ -103,6 +110,7 @@ def calibrate_camera(
     ] = OWN_SQUARES,
     square_mm: Annotated[float | None, parse_plausible(BOARD_SQUARE_MM, "MM")] = None,
     out: Path | None = None,
+    accept: Switch = False,
     camera: Switch = False,
     views: PositiveCount = 20,
     print_board: Path | None = None,
@@ -118,17 +126,24 @@ def calibrate_camera(
         side_by_side: Each image in the folder holds both sides.
         board: The board's pattern.
         squares: The columns and rows of squares, not corners.
-        square_mm: The measured side of a printed square. It is 20 for the default board, and
-            required for any other.
+        square_mm: The measured side of a printed square. It is required, except that the default
+            board is assumed to have 20, with a warning.
         out: A new folder for the result (default: the data folder, where the app uses it).
+        accept: Use the calibration even if it has a warning.
         camera: Photograph the pairs into PATH with the camera before calibrating.
         views: The number of photos to take.
         print_board: Write the board to this PDF file for printing, without calibrating.
     """
+    from fieldcam.report.coverage_plot import plot_coverage
+    from fieldcam.report.documents.calibration import calibration_report
     from fieldcam.storage.formats.capture_folders import read_pair_folder, read_rig_serials
     from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.vision.calibration.boards import Board, BoardKind
-    from fieldcam.vision.calibration.procedure import calibrate, detect_boards
+    from fieldcam.vision.calibration.procedure import (
+        calibrate,
+        detect_boards,
+        format_calibration_files,
+    )
 
     columns, rows = squares
     pattern = Board(BoardKind(board), columns, rows, square_mm or OWN_SQUARE_MM)
@@ -147,7 +162,7 @@ def calibrate_camera(
     if out is not None:
         _check_new(out)
     if not camera and _is_calibration(path):
-        _install_file(path, out, data, as_json)
+        _install_file(path, out, data, accept, as_json)
         return
     if square_mm is None and sorted(squares) != sorted(OWN_SQUARES):
         raise InputError(
@@ -161,19 +176,70 @@ def calibrate_camera(
     serials = read_rig_serials(path)
     for problem in found.problems:
         narrate(problem.text)
-    target = out or _get_default_output(data)
+    destination = _Destination.open(out, data, accept)
     pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
     is_one_device = side_by_side or (serials is not None and serials[0] == serials[1])
     result = calibrate(pattern, detect_boards(pattern, pairs), any_order=is_one_device)
-    _write_calibration(target, result, serials)
-    if out is None:
-        narrate("The app will use this calibration from now on.")
-    _print_result(result, target, as_json)
+    warnings = list(result.warnings)
     if square_mm is None:  # The images cannot tell our board from a larger one of the same pattern.
-        narrate(
-            f"Warning: This assumes squares of {OWN_SQUARE_MM:g} mm, and every diameter depends on"
-            " that. Measure yours. If they differ, calibrate again with --square-mm."
-        )
+        warnings.append(ASSUMED_SQUARES)
+    report = calibration_report(result) | {"warnings": warnings}
+    files = format_calibration_files(result.rig, serials) | {COVERAGE_NAME: plot_coverage(result)}
+    lines = (*format_table(_format_views(result), "<>>>>><"), "", *_format_summary(result))
+    destination.save(files, report, lines, as_json)
+
+
+@dataclass(frozen=True, slots=True)
+class _Destination:
+    """The folder for a new calibration, and whether the app is to use it."""
+
+    path: Path
+    is_in_data: bool
+    is_accepted: bool
+    """Whether the user has accepted any warnings in advance."""
+
+    @classmethod
+    def open(cls, out: Path | None, data: Path | None, is_accepted: bool) -> Self:
+        """Return `out`, or else the next calibration of the data folder, which is created."""
+        from fieldcam.storage.store.folder import open_data_folder, resolve_data_path
+        from fieldcam.types import DataKind
+        from fieldcam.vision.calibration.history import get_next_calibration_path
+
+        if out is not None:
+            return cls(out, False, is_accepted)
+        folder = open_data_folder(resolve_data_path(data), DataKind.FIELD)
+        today = datetime.now(UTC).astimezone().date()
+        return cls(get_next_calibration_path(folder.path, today), True, is_accepted)
+
+    def save(
+        self,
+        files: Mapping[str, bytes],
+        report: Mapping[str, Any],
+        lines: Iterable[str],
+        as_json: bool,
+    ) -> None:
+        """Write and print a calibration. With warnings, the app uses it only once accepted."""
+        from fieldcam._util.atomic import write_folder_durably
+        from fieldcam.vision.calibration.history import get_unaccepted_path
+
+        files = {**files, REPORT_NAME: json.dumps(report, indent=1, allow_nan=False).encode()}
+        is_held = self.is_in_data and bool(report["warnings"]) and not self.is_accepted
+        target = get_unaccepted_path(self.path) if is_held else self.path
+        write_folder_durably(target, files)
+        lines = (*lines, *(f"Warning: {text}" for text in report["warnings"]), f"Wrote {target}.")
+        emit_either(as_json, {"out": str(target), **report}, lines)
+        if is_held and not (is_terminal() and ask_yes("Use it despite the warning?")):
+            narrate(
+                "The app will not use this calibration, because of the warning. To use it anyway,"
+                f" run `fieldcam calibrate {quote(str(target))} --accept`."
+            )
+        elif self.is_in_data:
+            if is_held:
+                write_folder_durably(self.path, files)
+            narrate(
+                "The app will use this calibration from now on. Test it with"
+                " `fieldcam check-accuracy`."
+            )
 
 
 def _is_calibration(path: Path) -> bool:
@@ -207,9 +273,10 @@ def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> Non
     emit_either(as_json, {**file, "board": board_report(board)}, lines)
 
 
-def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool) -> None:
+def _install_file(
+    path: Path, out: Path | None, data: Path | None, is_accepted: bool, as_json: bool
+) -> None:
     """Convert an existing calibration for the attached camera's resolution, and install it."""
-    from fieldcam._util.atomic import write_folder_durably
     from fieldcam.camera.discovery import find_full_resolution
     from fieldcam.storage.store.folder import find_data_path
     from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
@@ -227,20 +294,31 @@ def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool
     else:
         camera = found
         files = {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
-    target = out or _get_default_output(data)
-    write_folder_durably(target, files)
-    if out is None:
-        narrate("The app will use this calibration from now on.")
     lines = (
         f"Baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px, images of"
         f" {camera.width_px} x {camera.height_px} px.",
         f"Working range: {camera.working_range.label}.",
-        *(f"Warning: {warning}" for warning in warnings),
-        f"Wrote {target}. Test it with `fieldcam check-accuracy`.",
     )
-    document = {"out": str(target), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
-    details = {"rectified": {"focal_px": camera.focal_px}, "warnings": warnings}
-    emit_either(as_json, document | details, lines)
+    report = {
+        "size_px": camera.size_px,
+        "baseline_mm": camera.baseline_mm,
+        "rectified": {"focal_px": camera.focal_px},
+        "warnings": list(dict.fromkeys([*warnings, *_read_warnings(path)])),
+    }
+    _Destination.open(out, data, is_accepted).save(files, report, lines, as_json)
+
+
+class _Report(msgspec.Struct):
+    warnings: list[str] = []
+
+
+def _read_warnings(path: Path) -> list[str]:
+    """Return the warnings with which this command saved a calibration folder or file."""
+    report = (path if path.is_dir() else path.parent) / REPORT_NAME
+    try:
+        return msgspec.json.decode(report.read_bytes(), type=_Report).warnings
+    except (OSError, msgspec.DecodeError):  # Another program's calibration has no such report.
+        return []
 
 
 def _match_factory_file(path: Path, data: Path | None) -> tuple[str, str] | None:
@@ -271,16 +349,6 @@ def _check_new(out: Path) -> None:
         )
 
 
-def _get_default_output(data: Path | None) -> Path:
-    """Return the folder for a new calibration that the app will use."""
-    from fieldcam.storage.store.folder import open_data_folder, resolve_data_path
-    from fieldcam.types import DataKind
-    from fieldcam.vision.calibration.history import get_next_calibration_path
-
-    folder = open_data_folder(resolve_data_path(data), DataKind.FIELD)
-    return get_next_calibration_path(folder.path, datetime.now(UTC).astimezone().date())
-
-
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
     """Load and yield each stereo pair of calibration board images in a scanned folder."""
     from fieldcam.storage.formats.images import read_views
@@ -288,41 +356,6 @@ def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
 
     for paths in found.pairs:
         yield BoardPair(paths.name, *read_views(paths))
-
-
-def _write_calibration(
-    out: Path, result: CalibrationResult, serials: tuple[str, str] | None
-) -> None:
-    """Write the calibration files, JSON report and coverage plot to the folder `out`."""
-    from fieldcam._util.atomic import write_folder_durably
-    from fieldcam.report.coverage_plot import plot_coverage
-    from fieldcam.report.documents.calibration import calibration_report
-    from fieldcam.vision.calibration.procedure import format_calibration_files
-
-    report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
-    files = {
-        **format_calibration_files(result.rig, serials),
-        REPORT_NAME: report.encode("ascii") + b"\n",
-        COVERAGE_NAME: plot_coverage(result),
-    }
-    write_folder_durably(out, files)
-
-
-def _print_result(result: CalibrationResult, out: Path, as_json: bool) -> None:
-    """Print the calibration's per-image errors and summary, as text or JSON.
-
-    `out` is the folder to which the calibration was written.
-    """
-    from fieldcam.report.documents.calibration import calibration_report
-
-    document = {"out": str(out), **calibration_report(result)}
-    lines = (
-        *format_table(_format_views(result), "<>>>>><"),
-        "",
-        *_format_summary(result),
-        f"Wrote {out}.",
-    )
-    emit_either(as_json, document, lines)
 
 
 def _format_views(result: CalibrationResult) -> list[list[str]]:
@@ -358,4 +391,3 @@ def _format_summary(result: CalibrationResult) -> Iterator[str]:
     yield f"Working range: {camera.working_range.label}."
     if result.rig.is_swapped:
         yield "This camera delivers its right image first. fieldcam will exchange the two."
-    yield from (f"Warning: {warning}" for warning in result.warnings)

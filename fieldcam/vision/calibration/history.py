@@ -1,12 +1,13 @@
 """The camera calibrations of a data folder, in `calibrations/<number>-<day>/`.
 
 Calibrations are never modified. The one with the highest number is in use. They are numbered
-because a laptop's clock may be wrong.
+because a laptop's clock may be wrong. One whose warning the user has not accepted has no number.
 """
 
 import re
 from collections.abc import Iterator
 from datetime import date
+from itertools import count
 from pathlib import Path
 
 from fieldcam.errors import StorageError
@@ -20,6 +21,12 @@ def get_next_calibration_path(data: Path, day: date) -> Path:
     """Return the path of a new calibration folder for this day, without creating it."""
     number = max((number for number, _ in _iter_numbered_folders(data)), default=0) + 1
     return data / FOLDER_NAME / f"{number:04d}-{day.isoformat()}"
+
+
+def get_unaccepted_path(numbered: Path) -> Path:
+    """Return an unused path beside a new calibration's, for one that the app must not use."""
+    paths = (numbered.with_name(f"unaccepted-{number}") for number in count(1))
+    return next(path for path in paths if not path.exists())
 
 
 def find_current_calibration(data: Path) -> Path | None:

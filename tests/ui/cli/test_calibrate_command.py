@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
+from io import StringIO
 from pathlib import Path
 
 import cv2
@@ -30,6 +31,7 @@ from fieldcam.ui.cli.doctor import check_calibration
 from fieldcam.vision.calibration.formats.readers import load_stereo_rig
 from fieldcam.vision.calibration.formats.sources import WHOLE, open_documents
 from fieldcam.vision.calibration.history import find_current_calibration
+from fieldcam.vision.calibration.procedure import CalibrationResult
 
 pytestmark = pytest.mark.integration
 
@@ -81,7 +83,8 @@ def test_folder_becomes_active_calibration(
 ) -> None:
     data = tmp_path / "data"
     save(folder / "12_left.png", np.zeros((9, 9), np.uint8))
-    assert main(["calibrate", str(folder), "--data", str(data), *OPTIONS]) == ExitCode.OK
+    argv = ["calibrate", str(folder), "--data", str(data), "--accept"]  # Ten poses are too few.
+    assert main([*argv, *OPTIONS]) == ExitCode.OK
     captured = capsys.readouterr()
     in_use = find_current_calibration(data)
     assert in_use is not None and str(in_use.parent) in captured.out
@@ -105,13 +108,38 @@ def test_folder_becomes_active_calibration(
     assert read_image(in_use.parent / "coverage.png").shape[1] == 1200
 
 
-def test_assumed_size_of_the_squares_is_stated(
+def test_assumed_size_of_the_squares_is_not_used_unasked(
     tmp_path: Path, folder: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.ui.cli.calibrate.OWN_SQUARES", (6, 4))
-    argv = ["calibrate", str(folder), "--out", str(tmp_path / "out"), *OPTIONS[:-2]]
-    assert main(argv) == ExitCode.OK
-    assert "--square-mm" in capsys.readouterr().err
+    monkeypatch.setattr(CalibrationResult, "warnings", ())
+    command = ["calibrate", str(folder), "--data", str(data := tmp_path / "data")]
+    assert main([*command, *OPTIONS[:-2]]) == ExitCode.OK
+    assert "--square-mm" in capsys.readouterr().out and find_current_calibration(data) is None
+    assert main([*command, *OPTIONS]) == ExitCode.OK
+    assert find_current_calibration(data) is not None
+
+
+@pytest.mark.parametrize("answer", ["yes", "no", None])
+def test_fit_with_a_warning_is_kept_and_used_only_once_accepted(
+    tmp_path: Path, folder: Path, answer: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    data = tmp_path / "data"
+
+    def calibrate(*arguments: str | Path) -> float:
+        assert main(["calibrate", *map(str, arguments), "--data", str(data)]) == ExitCode.OK
+        in_use = find_current_calibration(data)
+        assert in_use is not None
+        return round(load_stereo_rig(in_use).rectified.baseline_mm / 10) * 10
+
+    assert calibrate(folder, *OPTIONS, "--accept") == 60
+    monkeypatch.setattr("fieldcam.ui.cli.calibrate.is_terminal", lambda: answer is not None)
+    monkeypatch.setattr("sys.stdin", StringIO(f"{answer}\n" * 2))
+    assert calibrate(folder, *OPTIONS[:-1], "15") == (30 if answer == "yes" else 60)
+    kept = data / "calibrations" / "unaccepted-1"
+    assert "No photo shows" in json.loads((kept / "report.json").read_text())["warnings"][-1]
+    assert calibrate(kept / "calibration.yml") == (30 if answer == "yes" else 60)
+    assert calibrate(kept, "--accept") == 30
 
 
 def test_json_output_matches_saved_report(tmp_path: Path, folder: Path, capsys: Capture) -> None:

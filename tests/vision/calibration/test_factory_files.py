@@ -193,13 +193,15 @@ def test_depthai_720p_is_a_centered_crop() -> None:
         ("lone.yaml", False, 1),
     ],
 )
-def test_a_calibration_that_may_not_fit_is_installed_with_a_warning(
+def test_a_calibration_that_may_not_fit_is_installed_only_once_accepted(
     capsys: Capture, tmp_path: Path, name: str, is_rig: bool, warnings: int
 ) -> None:
     samples = Path(shutil.copytree(ZED.parent, tmp_path / "samples"))
     shutil.copy(samples / "ros_module" / "right.yaml", samples / "lone.yaml")
     code, out, _ = run(capsys, "--data", tmp_path / "data", "calibrate", samples / name, "--json")
     assert (code, len(json.loads(out)["warnings"])) == (ExitCode.OK, warnings)
+    assert (find_current_calibration(tmp_path / "data") is None) == bool(warnings)
+    run(capsys, "--data", tmp_path / "data", "calibrate", json.loads(out)["out"], "--accept")
     installed = find_current_calibration(tmp_path / "data")
     assert installed is not None and isinstance(load_camera(installed), StereoRig) == is_rig
 
