@@ -41,6 +41,8 @@ class HoldCode(StrEnum):
     """Its file was imported before, in another way."""
     WORSE = "worse"
     """It would replace good views with none."""
+    TAG_SIZE = "tag_size"
+    """A phone filmed the same tag before, and was told another size."""
     COPY = "copy"
     OTHER_DAY = "other_day"
     OTHER_CLUSTER = "other_cluster"

@@ -15,6 +15,7 @@ from fieldcam.storage.journal.events import Footage
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import TAG_SIZE_MM, Calibration, Status
+from fieldcam.vision.calibration.drift import DRIFT_SIZE
 from fieldcam.vision.calibration.formats.readers import load_camera
 from fieldcam.workflows.importing.candidates import NewPass, StoredPass, locate_footage
 from fieldcam.workflows.importing.comparison import find_contradiction, is_copy
@@ -247,6 +248,13 @@ class Validator:
             is_off_route = season.is_planned and new.is_filmed and new.tag_id not in season.route
             if is_off_route and owner is None:
                 yield HoldCode.OFF_ROUTE, f"Tag {new.tag_id} is not on the block's route.", None
+        if (other_mm := self._find_other_tag_size_mm(new)) is not None:
+            text = (
+                f"Tag {new.tag_id} was {other_mm:g} mm wide in an earlier import, and"
+                f" {new.tag_size_mm:g} mm would give its fruit false growth rates. If it is the"
+                " same card, enter its size in Setup, and leave out --tag-size-mm."
+            )
+            yield HoldCode.TAG_SIZE, text, None
         results = (
             capture.result for capture in self.replaced if capture.taken.tag_expected == new.tag_id
         )
@@ -267,6 +275,16 @@ class Validator:
         # An import into the wrong block, which this one corrects, does not make the tag its own.
         is_moved = passes and passes.isdisjoint(self._list_stored(new))
         return None if is_moved and not self.seasons[owner].is_planned else owner
+
+    def _find_other_tag_size_mm(self, new: NewPass) -> float | None:
+        """Return a size from which a phone's stored pass of the same tag has another scale."""
+        for stored in self._list_stored(new) if self.request.is_phone else ():
+            first = stored.captures[0]
+            if stored.block == new.block and first.taken.is_phone:
+                size_mm = stored.season.get_tag_size_mm(first) or TAG_SIZE_MM
+                if abs(new.tag_size_mm / size_mm - 1) > DRIFT_SIZE:
+                    return size_mm
+        return None
 
     def _list_kept_days(self, season: StoredSeason) -> list[date]:
         """Return the days of the visits that keep anything after this import's replacements."""

@@ -337,3 +337,11 @@ def test_import_into_the_wrong_block_does_not_make_the_tag_its_own(phone: Phone)
     phone.run(video)
     assert not phone.run(video, block="South", replaces=True).held
     assert set(phone.list_sizes("South")) == {(FIRST, 9), (FIRST, 10)}
+
+
+def test_loop_with_another_size_of_the_same_tag_is_held(phone: Phone) -> None:
+    phone.run(phone.film("1.mov", FIRST, Loop()))
+    later = phone.film("2.mov", SECOND, GROWN)
+    assert list_hold_codes(phone.run(later, tag_size_mm=27)) == [HoldCode.TAG_SIZE]
+    assert phone.list_sizes() == {(FIRST, 8): TRUE_MM}
+    assert not phone.run(later, tag_size_mm=27.8).held and (SECOND, 8) in phone.list_sizes()
