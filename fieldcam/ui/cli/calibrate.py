@@ -220,6 +220,7 @@ class _Destination:
     ) -> None:
         """Write and print a calibration. With warnings, the app uses it only once accepted."""
         from fieldcam._util.atomic import write_folder_durably
+        from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
         from fieldcam.vision.calibration.history import get_unaccepted_path
 
         files = {**files, REPORT_NAME: json.dumps(report, indent=1, allow_nan=False).encode()}
@@ -231,7 +232,7 @@ class _Destination:
         if is_held and not (is_terminal() and ask_yes("Use it despite the warning?")):
             narrate(
                 "The app will not use this calibration, because of the warning. To use it anyway,"
-                f" run `fieldcam calibrate {quote(str(target))} --accept`."
+                f" run `fieldcam calibrate {quote(str(target / CALIBRATION_NAMES[0]))} --accept`."
             )
         elif self.is_in_data:
             if is_held:

@@ -201,7 +201,8 @@ def test_a_calibration_that_may_not_fit_is_installed_only_once_accepted(
     code, out, _ = run(capsys, "--data", tmp_path / "data", "calibrate", samples / name, "--json")
     assert (code, len(json.loads(out)["warnings"])) == (ExitCode.OK, warnings)
     assert (find_current_calibration(tmp_path / "data") is None) == bool(warnings)
-    run(capsys, "--data", tmp_path / "data", "calibrate", json.loads(out)["out"], "--accept")
+    kept = Path(json.loads(out)["out"], "calibration.yml")
+    run(capsys, "--data", tmp_path / "data", "calibrate", kept, "--accept")
     installed = find_current_calibration(tmp_path / "data")
     assert installed is not None and isinstance(load_camera(installed), StereoRig) == is_rig
 
