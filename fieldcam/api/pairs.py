@@ -43,7 +43,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.images import split_frame
-from fieldcam.types.results import PointPx, SpanPx, find_manual_fruitlet
+from fieldcam.types.results import HARMLESS_FLAWS, PointPx, SpanPx, find_manual_fruitlet
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
@@ -51,18 +51,9 @@ if TYPE_CHECKING:
 
 _loaded_pipeline: list[tuple[Models, Pipeline]] = []
 """The networks of the last call to `size`, if any; loading them takes about a second."""
-_CLUSTER_REASONS = frozenset(
-    {
-        ReasonCode.NO_TAG,
-        ReasonCode.WRONG_TAG,
-        ReasonCode.SEVERAL_TAGS,
-        ReasonCode.NO_FRUITLETS,
-        ReasonCode.CUT_BY_BORDER,
-        ReasonCode.MORE_THAN_BEFORE,
-        ReasonCode.FEWER_THAN_BEFORE,
-    }
-)
-"""The reasons that doubt which fruitlets are the cluster's. All others doubt the measurements."""
+_CALIBRATION_REASONS = {ReasonCode.OTHER_CAMERA, ReasonCode.ALREADY_RECTIFIED}
+_CLUSTER_REASONS = HARMLESS_FLAWS - _CALIBRATION_REASONS | {ReasonCode.WRONG_TAG}
+"""The reasons that doubt a cluster's list of fruitlets. All others doubt the measurements."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -105,7 +96,7 @@ class SizeResult:
         """The sizes that the verdict distrusts, by fruitlet ID, for finding the cause.
 
         "retake" distrusts every size, and so does "confirm" if it is about the calibration. A fruit
-        at a given point or span keeps its size if only the tag or the cluster is in doubt.
+        at a given point or span keeps its size if only the tag, the range or the cluster is in doubt.
         """
         is_measured_well = all(reason.code in _CLUSTER_REASONS for reason in self.verdict.reasons)
         if is_measured_well and self.verdict.status is not Status.RETAKE:
