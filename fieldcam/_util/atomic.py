@@ -50,8 +50,8 @@ _BAD_PATH_ERRNOS = {
 def write_durably(path: Path, content: bytes, mode: int = 0o666) -> None:
     """Write a file atomically and durably, creating its folder if necessary.
 
-    Writes a temporary file, syncs it, renames it and syncs the folder. `mode` holds the file's
-    permissions, before the umask.
+    Writes a temporary file, syncs it, renames it, and syncs it again and then the folder. `mode`
+    holds the file's permissions, before the umask.
     """
     with translate_disk_errors(path):
         make_folder(path.parent)

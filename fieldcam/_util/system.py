@@ -12,6 +12,7 @@ import os
 import re
 import signal
 import socket
+import stat
 import subprocess
 import sys
 import threading
@@ -64,6 +65,8 @@ _VIEW_OR_MEMORY = re.compile(
 _RESERVED_NAME = re.compile(r'(?i)(con|prn|aux|nul|com\d|lpt\d) *(\..*)?|.*[<>:"|?*].*|.*[. ]')
 _MAX_WINDOWS_PATH, _TEMP_NAME = 259, 38
 """In characters. Each file is first written under a temporary name."""
+_FLUSHABLE_TYPES = (stat.S_IFREG, stat.S_IFDIR)
+_MOVEFILE_REPLACE_EXISTING, _MOVEFILE_WRITE_THROUGH = 1, 8
 _PR_SET_PDEATHSIG = 1
 _IPV4_OVER_IPV6 = ip_network("192.0.0.0/29")
 """What a phone gives out on a mobile network that has only IPv6 (RFC 7335)."""
@@ -103,28 +106,57 @@ def flush_file(descriptor: int) -> None:
 
 
 def flush_folder(folder: Path) -> None:
-    """Wait until a folder's entries are on the disk. Windows leaves this to its journal."""
+    """Wait until a folder's entries are on the disk. On Windows, `rename` has done that."""
     if sys.platform != "win32":
-        descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            flush_file(descriptor)
-        except OSError as error:
-            if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # Some network drives can't.
-                raise
-        finally:
-            os.close(descriptor)
+        _flush_path(folder)
+
+
+def flush_entry(path: Path) -> None:
+    """Wait until a folder's entry for a file or subfolder says where its content is.
+
+    Linux's FAT driver renames by adding an empty entry, which it fills in up to 30 seconds later.
+    Flushing the folder does not hasten that.
+    """
+    if sys.platform != "win32" and stat.S_IFMT(path.lstat().st_mode) in _FLUSHABLE_TYPES:
+        _flush_path(path)
+
+
+def _flush_path(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        flush_file(descriptor)
+    except OSError as error:
+        if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # Some network drives can't.
+            raise
+    finally:
+        os.close(descriptor)
 
 
 def rename(source: Path, target: Path) -> None:
-    """Move a file or folder atomically, replacing a file or an empty folder at `target`."""
+    """Move a file or folder atomically, replacing a file or an empty folder at `target`.
+
+    The move is durable once `flush_folder` has been called on the target's folder.
+    """
     if IS_WINDOWS and source.is_dir() and target.is_dir():
         target.rmdir()  # Windows never replaces a folder, so there this takes two steps.
     for delay_s in RENAME_DELAYS_S:
         with suppress(PermissionError):
-            source.replace(target)
-            return
+            _replace(source, target)
+            break
         time.sleep(delay_s)
-    source.replace(target)
+    else:
+        _replace(source, target)
+    flush_entry(target)
+
+
+def _replace(source: Path, target: Path) -> None:
+    if sys.platform == "win32":
+        kernel = ctypes.WinDLL("kernel32", use_last_error=True)
+        flags = _MOVEFILE_REPLACE_EXISTING | _MOVEFILE_WRITE_THROUGH
+        if not kernel.MoveFileExW(str(source), str(target), flags):
+            raise ctypes.WinError(ctypes.get_last_error())
+    else:
+        source.replace(target)
 
 
 def drop_cached_pages(descriptor: int) -> None:

@@ -1,7 +1,7 @@
 """Run all stress tests at full length (`make test-torture`) and print a Markdown table.
 
 Usage: `cd tests && python -m torture [--kills N] [--faults N] [--full N] [--every N] [--seed N]
-[--sync N] [--only kills faults full cuts sync]`.
+[--sync N] [--only kills faults full cuts sync unplug]`.
 """
 
 import argparse
@@ -17,7 +17,7 @@ from time import perf_counter
 from hypothesis import HealthCheck, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from torture import faults, kills, power_cuts, sync_faults
+from torture import faults, kills, power_cuts, pulled_drives, sync_faults
 from torture.inspection import Losses
 from torture.small_disks import find_skip_reason, run_on_small_disk
 
@@ -118,12 +118,22 @@ def _run_sync(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     yield f"| sync faults ({each}) | {happened.total()} | | 0 | | |"
 
 
+def _run_pulled_drives(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+    if reason := pulled_drives.find_skip_reason():
+        yield f"| pulled drives: not run, {reason} | | | | | |"
+        return
+    for pull in pulled_drives.run_pulls(folder):
+        what = f"{pull.file_system} drive pulled after {pull.action}"
+        yield f"| {what} | 1 | {pulled_drives.PHOTOS} | {pull.lost_files} | | |"
+
+
 PARTS = {
     "kills": _run_kills,
     "faults": _run_faults,
     "full": _run_full_disk,
     "cuts": _run_power_cuts,
     "sync": _run_sync,
+    "unplug": _run_pulled_drives,
 }
 
 

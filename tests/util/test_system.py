@@ -70,15 +70,15 @@ def test_blocked_rename_is_retried_and_then_keeps_the_old_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, refusals: int
 ) -> None:
     (path := tmp_path / "sizes.xlsx").write_bytes(b"old")
-    replace, attempts = Path.replace, iter(range(10))
+    replace, attempts = system._replace, iter(range(10))
 
-    def blocked(source: Path, target: Path) -> Path:
+    def blocked(source: Path, target: Path) -> None:
         if next(attempts) < refusals:
             raise PermissionError(13, "Access is denied")
-        return replace(source, target)
+        replace(source, target)
 
     monkeypatch.setattr(system, "RENAME_DELAYS_S", (0, 0))
-    monkeypatch.setattr(Path, "replace", blocked)
+    monkeypatch.setattr(system, "_replace", blocked)
     if refusals == 2:
         write_target(path, b"new")
     else:

@@ -64,8 +64,9 @@ class Objects:
         """Durably save content and return its path, rewriting an existing corrupted file."""
         path = self.path(self.compute_name(content, suffix))
         if self.is_intact(path.name):
-            # The earlier writer may have crashed before syncing the folder.
+            # The earlier writer may have crashed before syncing the name.
             with translate_disk_errors(path):
+                system.flush_entry(path)
                 system.flush_folder(path.parent)
         else:
             write_durably(path, content)

@@ -201,7 +201,7 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
         for path in transport.get(wanted, folder):
             name = path.rpartition("/")[2]
             if staged.is_intact(name):
-                (folder / path).replace(data / path)
+                system.rename(folder / path, data / path)
                 result.files += 1
             else:
                 is_partial = (folder / path).read_bytes().endswith(ZERO_TAIL)

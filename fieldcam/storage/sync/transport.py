@@ -204,6 +204,7 @@ def get_regular_file_size(path: Path | os.DirEntry[str]) -> int:
 
 def _copy_verified(source: Path, target: Path) -> bool:
     if is_intact(target):
+        system.flush_entry(target)  # The sync that copied it may have been killed.
         return True
     with suppress(SourceReadError):
         copy_durably(source, target)

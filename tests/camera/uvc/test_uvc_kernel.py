@@ -1,16 +1,8 @@
 """The UVC driver on Debian's kernel and its real uvcvideo module, in QEMU.
 
-Run it with `make test-marked MARK=kernel`.
-`FIELDCAM_KERNEL` names a folder into which linux-image, or linux-binary and linux-modules, were
-unpacked; by default the installed kernel is used. The guest mounts this machine's files read-only
-and runs this module.
+Run it with `make test-marked MARK=kernel`. The guest runs this module.
 """
 
-import lzma
-import os
-import platform
-import shutil
-import subprocess
 import sys
 from pathlib import Path
 from time import sleep
@@ -19,6 +11,7 @@ import cv2
 import numpy as np
 import pytest
 from support import usbip_camera
+from support.guest_kernel import find_skip_reason, run_in_guest
 from support.usbip_camera import EXPOSURE, EXPOSURE_MODE, UsbipCamera
 
 from fieldcam.camera.uvc.camera import UvcCamera
@@ -31,68 +24,16 @@ from fieldcam.errors import (
 )
 from fieldcam.storage.formats.images import decode_capture
 
-MODULES = ("virtio_pci", "9pnet_virtio", "9p", "vhci-hcd", "uvcvideo")
+MODULES = ("vhci-hcd", "uvcvideo")
 PASSED = "all checks passed"
-INIT = """#!/busybox sh
-for module in /modules/*; do /busybox insmod $module; done
-/busybox mkdir /host
-/busybox mount -t 9p -o ro,trans=virtio,cache=loose,msize=512000 host /host
-/busybox mount -t proc none /host/proc
-/busybox mount -t sysfs none /host/sys
-/busybox mount -t devtmpfs none /host/dev
-PYTHONPATH={path} /busybox chroot /host {python} {script}
-/busybox poweroff -f
-"""
 
 
 @pytest.mark.kernel
 def test_driver_on_the_real_kernel(tmp_path: Path) -> None:
-    root = Path(os.environ.get("FIELDCAM_KERNEL", "/"))
-    images = sorted([*root.glob("boot/vmlinuz-*"), *root.glob("usr/lib/modules/*/vmlinuz*")])
-    tools = [shutil.which(name) for name in ("qemu-system-x86_64", "busybox", "cpio", "modinfo")]
-    if not (images and all(tools) and platform.machine() == "x86_64"):
-        pytest.skip(
-            "needs x86-64, qemu-system-x86, busybox-static, cpio, kmod and linux-image-amd64"
-        )
-    folder = images[-1].parent
-    if folder.name == "boot":
-        version = images[-1].name.removeprefix("vmlinuz-")
-        folder, *_ = *root.glob(f"lib/modules/{version}"), root / "usr/lib/modules" / version
-    (tmp_path / "modules").mkdir()
-    for n, module in enumerate(resolve_modules(folder, MODULES)):
-        content = module.read_bytes()
-        unpacked = lzma.decompress(content) if module.suffix == ".xz" else content
-        (tmp_path / "modules" / f"{n:02d}.ko").write_bytes(unpacked)
-    shutil.copy(str(tools[1]), tmp_path / "busybox")
-    tests = Path(__file__).resolve().parents[2]
-    init = INIT.format(path=f"{tests}:{tests.parent}", python=sys.executable, script=__file__)
-    (tmp_path / "init").write_text(init)
-    (tmp_path / "init").chmod(0o755)
-    subprocess.run("find init busybox modules | cpio -o -H newc >initrd", shell=True, cwd=tmp_path)
-    shared = "local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
-    command = [
-        "qemu-system-x86_64", "-cpu", "max", "-m", "1536", "-nographic", "-no-reboot",
-        "-kernel", str(images[-1]), "-initrd", str(tmp_path / "initrd"), "-virtfs", shared,
-        "-nic", "none", "-append", "console=ttyS0 quiet panic=-1",
-    ]  # fmt: skip
-    console = subprocess.check_output(command, stdin=subprocess.DEVNULL).decode(errors="replace")
+    if reason := find_skip_reason():
+        pytest.skip(reason)
+    console = run_in_guest(tmp_path, Path(__file__), MODULES)
     assert PASSED in console, console
-
-
-def resolve_modules(folder: Path, names: tuple[str, ...]) -> list[Path]:
-    """Return the files of kernel modules, each after those that it depends on."""
-    files = {path.name.partition(".")[0].replace("-", "_"): path for path in folder.rglob("*.ko*")}
-    ordered: dict[Path, None] = {}
-
-    def add(name: str) -> None:
-        if path := files.get(name.replace("-", "_")):  # Otherwise it is built in.
-            for other in subprocess.check_output(["modinfo", "-F", "depends", path]).split(b","):
-                add(other.decode().strip())
-            ordered.setdefault(path)
-
-    for name in names:
-        add(name)
-    return list(ordered)
 
 
 def make_jpeg(level: int) -> bytes:
