@@ -63,6 +63,7 @@ def object_store(tmp_path: Path) -> Iterator[str]:
             "AWS_REGION": "us-east-1",
             "AWS_ENDPOINT_URL": address,
             "AWS_ALLOW_HTTP": "true",
+            "AWS_EC2_METADATA_DISABLED": "true",
         }.items():
             patched.setenv(name, value)
         # The server keeps its contents between tests, so each test needs its own bucket.
