@@ -147,6 +147,8 @@ def rename(source: Path, target: Path) -> None:
     else:
         _replace(source, target)
     flush_entry(target)
+    if source.parent != target.parent:
+        flush_folder(source.parent)  # FAT would have two entries that share the same content.
 
 
 def _replace(source: Path, target: Path) -> None:

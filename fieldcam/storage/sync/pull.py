@@ -12,7 +12,13 @@ from pathlib import Path
 from shutil import rmtree
 
 from fieldcam._util import system
-from fieldcam._util.atomic import TEMP_FILE_GLOB, make_folder, to_storage_error, write_durably
+from fieldcam._util.atomic import (
+    TEMP_FILE_GLOB,
+    make_folder,
+    to_storage_error,
+    translate_disk_errors,
+    write_durably,
+)
 from fieldcam._util.limits import IMAGE, LOG, read_untrusted
 from fieldcam.errors import InputError, StorageBusyError, StorageError
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects
@@ -117,6 +123,8 @@ def _open_staging(store: Store) -> Iterator[Path]:
                 temp_file.unlink()
             yield folder
             rmtree(folder / LOG_FOLDER, ignore_errors=True)
+            with translate_disk_errors(folder):
+                system.flush_folder(folder)  # FAT would keep an entry whose space is free.
     finally:
         lock.close()
 
