@@ -27,13 +27,10 @@ _OBSTACLES = {
     errno.EISDIR: "a folder",
     errno.ENOTEMPTY: "a folder",
 }
-_UNPLUGGED_HINT = "If the disk was unplugged, reconnect it. Otherwise it may be damaged."
+UNPLUGGED_HINT = "If the disk was unplugged, reconnect it. Otherwise it may be damaged."
 _HINTS = {
     errno.EROFS: "The disk is read-only. It may have a write-protect switch or be damaged.",
-    errno.ENOENT: _UNPLUGGED_HINT,
-    errno.EIO: _UNPLUGGED_HINT,
-    errno.ENODEV: _UNPLUGGED_HINT,
-    errno.ENXIO: _UNPLUGGED_HINT,
+    **dict.fromkeys((errno.ENOENT, errno.EIO, errno.ENODEV, errno.ENXIO), UNPLUGGED_HINT),
 }
 CHUNK_BYTES = 1 << 18
 _BAD_PATH_ERRNOS = {

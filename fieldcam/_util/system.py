@@ -237,6 +237,19 @@ def is_media_path(path: Path) -> bool:
     return any(path.is_relative_to(folder) for folder in MEDIA_FOLDERS)
 
 
+def is_mounted(folder: Path) -> bool:
+    """Return whether a folder is on a mounted removable or network drive."""
+    # On Windows, the root of any drive letter is a mount point, even without a drive.
+    present = filter(os.path.exists, (folder, *folder.parents))
+    return any(os.path.ismount(path) and is_media_path(path) for path in present)
+
+
+def is_on_absent_drive(folder: Path) -> bool:
+    """Return whether a folder is missing or empty, in the place of a drive that is not mounted."""
+    real = Path(os.path.realpath(folder))
+    return is_media_path(real) and not is_mounted(real) and not any(real.glob("*"))
+
+
 def list_media_drives() -> list[Path]:
     """Return the mount points of the writable drives that are plugged in."""
     import psutil

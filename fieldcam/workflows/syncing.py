@@ -183,6 +183,7 @@ def ingest_at_office(
             )
             if ask(question):
                 office.admit_device(store, device)
-        result = office.ingest_inbox(store, inbox)
-        update_tables(store)
-    return result
+        try:
+            return office.ingest_inbox(store, inbox)
+        finally:
+            update_tables(store)

@@ -143,6 +143,17 @@ def _iter_pulls(drive: _Drive) -> Iterator[Pull]:
         drive.unmount()
         drive.plug_in()
         yield Pull(drive.file_system, action, len(before), len(before - drive.hash_files()))
+    _check_pull_during_ingest(drive, laptop, office)
+
+
+def _check_pull_during_ingest(drive: _Drive, laptop: Laptop, office: Office) -> None:
+    """Assert that the ingest fails, although the drive's folders are still in the cache."""
+    inbox = drive.root / "orchard"
+    laptop.walk(21)
+    laptop.send(inbox)
+    drive.pull()
+    assert main(["--data", str(office.path), "office", "ingest", str(inbox)]) != ExitCode.OK
+    drive.unmount()
 
 
 def _pull_in_guest() -> None:

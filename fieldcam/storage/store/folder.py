@@ -59,9 +59,13 @@ class Objects:
 
     folder: Path
     """The data folder."""
+    has_marker: bool = False
+    """Whether the folder was opened by its marker file, so that it is gone if that is."""
 
     def save(self, content: bytes, suffix: str) -> Path:
         """Durably save content and return its path, rewriting an existing corrupted file."""
+        if self.has_marker:
+            check_present(self.folder)
         path = self.path(self.compute_name(content, suffix))
         if self.is_intact(path.name):
             # The earlier writer may have crashed before syncing the name.
@@ -108,7 +112,7 @@ class DataFolder:
     @property
     def objects(self) -> Objects:
         """Its content-addressed files."""
-        return Objects(self.path)
+        return Objects(self.path, has_marker=True)
 
 
 def find_database(path: Path) -> Path:
@@ -164,6 +168,11 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
     found = read_data_kind(path)
     if found is None:
         check_not_in_cloud(path)
+        if system.is_on_absent_drive(path):
+            raise StorageError(
+                f"{path} is on a drive that is not mounted.",
+                "Plug in or mount the drive, or choose another folder with --data.",
+            )
         check_ownership(path)
         _make_private(path)
         named = {} if database == DATABASE_NAME else {"database": database}
@@ -175,6 +184,12 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
             "Choose another folder with --data.",
         )
     return DataFolder(path, kind)
+
+
+def check_present(path: Path) -> None:
+    """Raise StorageError if an open data folder is gone, so that none is written in its place."""
+    with translate_disk_errors(path):
+        (path / MARKER_NAME).stat()
 
 
 def check_not_in_cloud(path: Path) -> None:

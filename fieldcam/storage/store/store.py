@@ -43,6 +43,7 @@ from fieldcam.storage.store.folder import (
     DiskSpace,
     FolderLock,
     check_marker,
+    check_present,
     find_database,
     open_data_folder,
     open_existing_folder,
@@ -269,6 +270,7 @@ class Store(StoreReader):
 
     @contextmanager
     def _open_transaction(self) -> Iterator[None]:
+        check_present(self.folder.path)
         while True:
             with write_transaction(self.database):
                 if not journal.is_reconciled(self.database, self._log):
@@ -385,6 +387,7 @@ class Store(StoreReader):
     ) -> SavedCapture:
         """Durably save a raw pair. `shutter` is its time, and `Captured` describes the rest."""
         check_data_kind(self.folder, raw.simulated)
+        check_present(self.folder.path)
         self.space.check()
         left, right = save_images(self.objects, raw)
         taken = events.Captured(

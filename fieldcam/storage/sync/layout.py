@@ -9,12 +9,16 @@ import re
 import stat
 from bisect import bisect_right
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 from typing import Self
+from uuid import UUID
 
 from fieldcam._util.atomic import hash_from_disk
+from fieldcam._util.limits import REMOTE_ID_FILE, read_untrusted
+from fieldcam.errors import InputError
 from fieldcam.types import EntryId
 
 LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER = "journal", "objects", "receipts"
@@ -73,6 +77,13 @@ class ReceiptName:
         """Parse a path, or return None if it is not a receipt name."""
         found = _RECEIPT.fullmatch(path)
         return None if found is None else cls(found[1], found[2])
+
+
+def read_folder_id(folder: Path) -> str:
+    """Return the ID of a remote folder, or an empty string if it has none."""
+    with suppress(InputError, ValueError):
+        return str(UUID(read_untrusted(folder / REMOTE_ID_NAME, REMOTE_ID_FILE).decode().strip()))
+    return ""
 
 
 def get_object_path(name: str) -> str:

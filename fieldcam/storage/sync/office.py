@@ -4,6 +4,7 @@ It ingests only entries that were signed by devices which it has admitted by nam
 writes a signed receipt for each device.
 """
 
+import errno
 import re
 import shlex
 from collections import Counter
@@ -18,7 +19,7 @@ from msgspec.structs import replace
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
-from fieldcam.errors import InputError, RemoteError, StorageError
+from fieldcam.errors import InputError, StorageError, StorageFullError
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.folder import find_database, open_data_folder, read_data_kind
 from fieldcam.storage.store.signing import format_fingerprint, parse_fingerprint
@@ -125,7 +126,10 @@ def get_device_names(store: StoreReader) -> dict[EntryId, str]:
 def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     """Ingest the new files in an inbox and write a receipt for each device.
 
-    A read-only inbox is not an error. Its receipts are written on a later run.
+    A read-only or full folder is not an error. Its receipts are written on a later run.
+
+    Raises:
+        FieldcamError: If the inbox fails or is disconnected. What has arrived is kept.
     """
     # A laptop that is also the office admits itself.
     admitted = get_admitted_devices(store)
@@ -166,9 +170,18 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
             inbox.quarantine(path)
         for path, content in receipts.items():
             inbox.write(path, content)
-    except (StorageError, RemoteError) as error:
+    except StorageError as error:
+        if not _is_read_only_or_full(error):
+            raise
         result.receipt_error = error.message
+    result.check_readable()
     return result
+
+
+def _is_read_only_or_full(error: StorageError) -> bool:
+    cause = error.__cause__
+    is_read_only = isinstance(cause, OSError) and cause.errno == errno.EROFS
+    return is_read_only or isinstance(cause, PermissionError | StorageFullError)
 
 
 def is_other_office(store: Store, inbox: Inbox) -> bool:

@@ -4,7 +4,7 @@ An office pulls from its inbox, and a laptop pulls what others pushed. Entries a
 order, because the fold waits for whatever has not arrived. Until then, a file counts as missing.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cache
@@ -14,13 +14,15 @@ from shutil import rmtree
 from fieldcam._util import system
 from fieldcam._util.atomic import (
     TEMP_FILE_GLOB,
+    UNPLUGGED_HINT,
     make_folder,
     to_storage_error,
     translate_disk_errors,
     write_durably,
 )
 from fieldcam._util.limits import IMAGE, LOG, read_untrusted
-from fieldcam.errors import InputError, StorageBusyError, StorageError
+from fieldcam._util.text import format_count
+from fieldcam.errors import InputError, RemoteError, StorageBusyError, StorageError
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects
 from fieldcam.storage.store.journal import NeededFile
 from fieldcam.storage.store.recovery import FileFault, FileProblem
@@ -37,7 +39,6 @@ STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
 _SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
 LOGS_PER_BATCH = 20
 """The number of logs fetched together."""
-"""The number of logs read to detect a remote's kind of data."""
 NOT_ADMITTED = "this device has not been admitted"
 RETIRED = "this device was retired"
 ZERO_TAIL = bytes(4096)
@@ -91,8 +92,19 @@ class PullResult:
     """The objects that are corrupted on the remote."""
     incomplete: set[str] = field(default_factory=set)
     """The objects that may still be arriving on the remote."""
+    unreadable: set[str] = field(default_factory=set)
+    """The paths of the files that the remote listed, but did not deliver."""
     receipt_error: str = ""
     """The reason why an office could not write its receipts."""
+
+    def check_readable(self) -> None:
+        """Raise RemoteError if the remote did not deliver all of its files."""
+        if self.unreadable:
+            raise RemoteError(
+                f"{format_count(len(self.unreadable), 'file')} on the remote could not be read,"
+                f" such as {min(self.unreadable)}. The others were stored.",
+                f"Check their permissions. {UNPLUGGED_HINT}",
+            )
 
 
 def pull_remote(store: Store, transport: Transport, admits: Admits) -> PullResult:
@@ -145,10 +157,9 @@ def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
 
 
 def _list_new_logs(
-    store: Store, transport: Transport, result: PullResult, admits: Admits
+    store: Store, sizes: Mapping[str, int], result: PullResult, admits: Admits
 ) -> list[LogName]:
-    """Return the remote's logs to ingest, noting the refused ones in `result`."""
-    sizes = transport.list(LOG_FOLDER)
+    """Return the logs to ingest among a remote's files, noting the refused ones in `result`."""
     retired = read_retired(store.folder.path)
     ingested = set(map(LogName.parse, store.journal.list_ingested_logs()))
     names = sorted(filter(None, map(LogName.parse, sizes)))
@@ -168,10 +179,12 @@ def _pull_entries(
     store: Store, transport: Transport, admits: Admits, folder: Path, result: PullResult
 ) -> None:
     """Store the valid entries of each log as it arrives."""
-    names = _list_new_logs(store, transport, result, admits)
+    sizes = transport.list(LOG_FOLDER)
+    names = _list_new_logs(store, sizes, result, admits)
     for first in range(0, len(names), LOGS_PER_BATCH):
         asked = names[first : first + LOGS_PER_BATCH]
         fetched = set(transport.get([name.path for name in asked], folder))
+        result.unreadable |= {name.path for name in asked if sizes[name.path]} - fetched
         for name in asked:
             try:
                 if name.path not in fetched:
@@ -204,9 +217,11 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
     data = store.folder.path
     wanted = _select_by_size(store, transport, result)
     folders = {(data / path).parent for path in wanted}
+    result.unreadable.update(wanted)
     try:
         make_folder(*folders)
         for path in transport.get(wanted, folder):
+            result.unreadable.remove(path)
             name = path.rpartition("/")[2]
             if staged.is_intact(name):
                 system.rename(folder / path, data / path)

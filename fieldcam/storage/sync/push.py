@@ -23,8 +23,7 @@ from fieldcam.storage.sync.layout import (
 )
 from fieldcam.storage.sync.logs import LogFile, detect_data_kind, iter_unsent_logs
 from fieldcam.storage.sync.remotes import (
-    check_still_connected,
-    ensure_remote_id,
+    get_remote_id,
     is_on_same_disk,
     load_remote_state,
 )
@@ -37,7 +36,12 @@ from fieldcam.storage.sync.state import (
     record_receipts,
     save_state,
 )
-from fieldcam.storage.sync.transport import Prefetcher, Transport, get_regular_file_size
+from fieldcam.storage.sync.transport import (
+    FolderTransport,
+    Prefetcher,
+    Transport,
+    get_regular_file_size,
+)
 from fieldcam.types import DataKind, EntryId
 
 MAX_RECEIPTS = 1000
@@ -176,21 +180,21 @@ def push_folder(
         total = len(captures) - before
         has_logs = False
         try:
-            remote_id = ensure_remote_id(transport)
+            if isinstance(transport, FolderTransport):
+                transport.ensure_id()
+            remote_id = get_remote_id(transport)
             state = replace(state, place=remote_id, shares_disk=is_on_same_disk(data, target))
             yield PushProgress(0, total)
             batches = Prefetcher(
                 _iter_batches(journal, store.folder.kind, state, captures), PREFETCH_LOGS
             )
             for batch in batches:
-                check_still_connected(target, remote_id, transport)
                 new = [path for path in map(get_object_path, batch.objects) if path not in uploaded]
                 for count, path in enumerate(transport.put(data, new), 1):
                     uploaded.add(path)
                     batches.prefetch()  # Other files upload in the meantime.
                     yield PushProgress(done + batch.captures * count // len(new), total)
                 if batch.log is not None:
-                    check_still_connected(target, remote_id, transport)
                     _push_log(transport, batch.log, Path(name))
                     log_bytes = state.log_bytes | {batch.log.name.path: len(batch.log.content)}
                     state = replace(state, sent=frozenset(log_bytes), log_bytes=log_bytes)

@@ -4,15 +4,17 @@ A remote is an object store, an SSH host or a folder. An unplugged drive may lea
 point on the local disk, so folders are identified by an ID file.
 """
 
-import os
 import re
-from contextlib import suppress
 from pathlib import Path
-from uuid import UUID, uuid4
 
-from fieldcam._util.limits import REMOTE_ID_FILE, read_untrusted
-from fieldcam._util.paths import expand_user
-from fieldcam._util.system import UNKNOWN_DISK, identify_disk, is_media_path, require_linux
+from fieldcam._util.paths import expand_user, find_existing_ancestor
+from fieldcam._util.system import (
+    UNKNOWN_DISK,
+    identify_disk,
+    is_mounted,
+    is_on_absent_drive,
+    require_linux,
+)
 from fieldcam.errors import InputError, RemoteUnreachableError
 from fieldcam.storage.store.folder import read_data_kind
 from fieldcam.storage.sync.layout import REMOTE_ID_NAME
@@ -21,6 +23,7 @@ from fieldcam.storage.sync.ssh import SshTransport
 from fieldcam.storage.sync.state import RemoteState, load_all_states, load_state
 from fieldcam.storage.sync.transport import FolderTransport, Inbox, Transport
 
+PLUG_IN_HINT = "Plug in or mount the drive."
 _OBJECT_STORE = "s3://"
 _HOST = re.compile(r"(?:[\w.-]+@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:]+\]):(?!//)[^:]*", re.ASCII)
 """The syntax of rsync and scp. A leading dash is rejected because it would be an option."""
@@ -54,8 +57,8 @@ def open_inbox(name: str) -> Inbox:
             "Run the office on the machine that has the inbox folder.",
         )
     folder = Path(name)
-    if not folder.exists() and is_media_path(folder) and not is_mounted(folder):
-        raise RemoteUnreachableError(f"{folder} does not exist.", "Plug in or mount the drive.")
+    if is_on_absent_drive(folder):
+        raise RemoteUnreachableError(f"{folder} is on a drive that is not mounted.", PLUG_IN_HINT)
     return FolderTransport(folder)
 
 
@@ -71,9 +74,13 @@ def normalize_address(text: str) -> str:
     if _ADDRESS.fullmatch(text) and not text.startswith(_OBJECT_STORE):
         raise InputError(f"{text} is an unsupported kind of address.", _ADDRESS_HINT)
     folder = expand_user(Path(text)).absolute()
-    if not folder.exists() and (text.startswith(_OBJECT_STORE) or _is_host(text)):
+    try:
+        exists = find_existing_ancestor(folder) == folder
+    except OSError:  # Opening a failing drive reports it.
+        exists = False
+    if not exists and (text.startswith(_OBJECT_STORE) or _is_host(text)):
         return _TRAILING_SLASHES.sub("", text)
-    if folder.exists() and not folder.is_dir():
+    if exists and not folder.is_dir():
         raise InputError(f"{folder} is a file, not a folder.")
     return str(folder)
 
@@ -86,35 +93,9 @@ def normalize_existing_address(text: str) -> str:
     return name
 
 
-def is_mounted(folder: Path) -> bool:
-    """Return whether a folder is on a mounted removable or network drive."""
-    # On Windows, the root of any drive letter is a mount point, even without a drive.
-    present = filter(os.path.exists, (folder, *folder.parents))
-    return any(os.path.ismount(path) and is_media_path(path) for path in present)
-
-
-def read_remote_id(transport: Transport) -> str:
+def get_remote_id(transport: Transport) -> str:
     """Return a folder's remote ID, or an empty string if it has none or is not a folder."""
-    if isinstance(transport, FolderTransport):
-        with suppress(InputError, ValueError):
-            return str(
-                UUID(
-                    read_untrusted(transport.folder / REMOTE_ID_NAME, REMOTE_ID_FILE)
-                    .decode()
-                    .strip()
-                )
-            )
-    return ""
-
-
-def ensure_remote_id(transport: Transport) -> str:
-    """Return a folder's remote ID, creating one if necessary."""
-    known = read_remote_id(transport)
-    if known or not isinstance(transport, FolderTransport):
-        return known
-    made = str(uuid4())
-    transport.write(REMOTE_ID_NAME, f"{made}\n".encode())
-    return made
+    return transport.remote_id if isinstance(transport, FolderTransport) else ""
 
 
 def load_remote_state(data: Path, target: str, transport: Transport) -> RemoteState:
@@ -130,7 +111,7 @@ def load_remote_state(data: Path, target: str, transport: Transport) -> RemoteSt
     if isinstance(transport, FolderTransport):
         _check_outside(data, transport.folder)
     check_not_data_folder(transport)
-    remote_id = read_remote_id(transport)
+    remote_id = get_remote_id(transport)
     known = {state.place for state in load_all_states(data) if state.target == target}
     if remote_id in known or not any(known) or is_mounted(Path(target)):
         return load_state(data, target, remote_id)
@@ -140,15 +121,6 @@ def load_remote_state(data: Path, target: str, transport: Transport) -> RemoteSt
         f"Plug in or mount the drive. If it is a new one, run `fieldcam sync {target}"
         " --forget` and sync again.",
     )
-
-
-def check_still_connected(target: str, remote_id: str, transport: Transport) -> None:
-    """Raise RemoteUnreachableError if the drive was unplugged, to avoid writing locally."""
-    if read_remote_id(transport) != remote_id:
-        raise RemoteUnreachableError(
-            f"{target} was disconnected during the sync.",
-            "Plug it in and sync again. The files already copied are kept.",
-        )
 
 
 def _check_outside(data: Path, folder: Path) -> None:

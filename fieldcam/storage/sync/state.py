@@ -13,7 +13,7 @@ import msgspec
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
-from fieldcam.storage.store.folder import SYNC_STATE_FOLDER
+from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, check_present
 from fieldcam.storage.store.signing import SigningKey, find_signer, format_fingerprint
 from fieldcam.storage.sync.layout import ReceiptName, SeqRanges
 
@@ -218,6 +218,7 @@ def forget_remote(data: Path, target: str) -> None:
 
 def save_state(data: Path, state: RemoteState) -> None:
     """Durably save a remote's state."""
+    check_present(data)
     content = msgspec.json.encode(state, order="deterministic")
     write_durably(_get_state_path(data, state.target, state.place), content)
     if state.place:

@@ -11,18 +11,28 @@ from itertools import chain, islice
 from pathlib import Path, PurePath
 from time import time
 from typing import Generic, Protocol, TypeVar
+from uuid import uuid4
 
 from fieldcam._util import system
 from fieldcam._util.atomic import (
     TEMP_FILE_GLOB,
+    UNPLUGGED_HINT,
     SourceReadError,
     copy_durably,
     make_folder,
     to_storage_error,
+    translate_disk_errors,
     write_durably,
 )
-from fieldcam.errors import InputError, StorageFullError, TargetFullError
-from fieldcam.storage.sync.layout import REFUSED_FOLDER, is_intact
+from fieldcam._util.paths import find_existing_ancestor
+from fieldcam.errors import (
+    InputError,
+    RemoteUnreachableError,
+    StorageError,
+    StorageFullError,
+    TargetFullError,
+)
+from fieldcam.storage.sync.layout import REFUSED_FOLDER, REMOTE_ID_NAME, is_intact, read_folder_id
 
 PARALLEL_TRANSFERS = 4
 Item = TypeVar("Item")
@@ -105,44 +115,62 @@ class Prefetcher(Iterator[Item], Generic[Item]):
 
 
 class FolderTransport:
-    """A transport to a folder, which verifies every copy by reading it back from disk."""
+    """A transport to a folder, which verifies every copy by reading it back from disk.
+
+    An unplugged drive may leave an empty mount point on the local disk. The transport therefore
+    makes sure that it still has the folder that it began with, before each write and after reading.
+    """
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self.remote_id = read_folder_id(folder)
+        """The folder's ID, which is empty until a laptop has pushed to it."""
+        self._volume = _identify_volume(folder)
+
+    def ensure_id(self) -> None:
+        """Give the folder an ID unless it has one, creating the folder if necessary."""
+        self._check_connected()
+        if not read_folder_id(self.folder):
+            self.write(REMOTE_ID_NAME, f"{uuid4()}\n".encode())
+        self.remote_id = read_folder_id(self.folder)
 
     def list(self, *folders: str) -> dict[str, int]:
         """Return the size of each file under these folders."""
-        found = chain.from_iterable(self._iter_files(folder) for folder in folders)
-        return dict(islice(found, MAX_FILES))
+        with self._access():
+            found = chain.from_iterable(self._iter_files(folder) for folder in folders)
+            return dict(islice(found, MAX_FILES))
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
         """Copy files to the folder, yielding each path once it is verified."""
-        with self._translate_disk_full():
+
+        def copy(source: Path, target: Path) -> bool:
+            self._check_connected()
+            return _copy_verified(source, target)
+
+        with self._access():
             self._clear_obstacles(paths)
-            yield from _transfer_all(_copy_verified, root, self.folder, paths)
+            yield from _transfer_all(copy, root, self.folder, paths)
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
         """Copy files from the folder, yielding each path once it has arrived."""
         yield from _transfer_all(_copy_regular_file, self.folder, root, paths)
+        self._check_connected()
 
     def write(self, path: str, content: bytes) -> None:
         """Write one file, replacing any existing one."""
-        _check_inside(self.folder, path)
-        with self._translate_disk_full():
+        with self._access():
+            _check_inside(self.folder, path)
             write_durably(self.folder / path, content)
 
     def quarantine(self, path: str) -> None:
         """Move a corrupted file to the `refused` folder."""
         target = self.folder / REFUSED_FOLDER / path
-        for relative in (path, f"{REFUSED_FOLDER}/{path}"):
-            _check_inside(self.folder, relative)
-        try:
-            make_folder(target.parent)
-            system.rename(self.folder / path, target)
-        except FileNotFoundError:
-            return  # Another office has moved it.
-        except OSError as error:
-            raise to_storage_error(target, error) from error
+        with self._access(), translate_disk_errors(target):
+            for relative in (path, f"{REFUSED_FOLDER}/{path}"):
+                _check_inside(self.folder, relative)
+            with suppress(FileNotFoundError):  # Another office has moved it.
+                make_folder(target.parent)
+                system.rename(self.folder / path, target)
 
     def is_settled(self, path: str) -> bool:
         """Return whether a file has been left alone for long enough to rule out a running copy."""
@@ -163,30 +191,57 @@ class FolderTransport:
             if (self.folder / path).is_dir():
                 self.quarantine(path)
 
+    def _check_connected(self) -> None:
+        """Raise RemoteUnreachableError if the drive was unplugged, or swapped for another."""
+        has_other_id = self.remote_id and read_folder_id(self.folder) != self.remote_id
+        if has_other_id or _identify_volume(self.folder) != self._volume:
+            raise RemoteUnreachableError(
+                f"{self.folder} was disconnected during the sync.",
+                "Plug it in and try again. The files already copied are kept.",
+            )
+
     @contextmanager
-    def _translate_disk_full(self) -> Iterator[None]:
-        """Convert StorageFullError to a TargetFullError for this folder within the context."""
+    def _access(self) -> Iterator[None]:
+        """Check the connection before and after a step, and report a full disk as the folder's."""
+        self._check_connected()
         try:
             yield
         except StorageFullError as error:
             raise TargetFullError(
                 f"{self.folder} is full.", "Free some space there and try again."
             ) from error
+        except StorageError:
+            self._check_connected()
+            raise
+        self._check_connected()
 
     def _iter_files(self, top: str) -> Iterator[tuple[str, int]]:
         """Yield the relative path and size of each entry at the depth where fieldcam keeps files.
 
         Symbolic links are not followed and have size 0.
         """
-        for folder in _scan_folder(self.folder / top):
-            for file in _scan_folder(self.folder / top / folder.name):
-                if not file.name.startswith("."):
-                    yield f"{top}/{folder.name}/{file.name}", get_regular_file_size(file)
+        try:
+            folders = _scan_folder(self.folder / top)
+        except OSError as error:
+            message = f"Cannot read {self.folder}: {error.strerror}."
+            raise StorageError(message, UNPLUGGED_HINT) from error
+        for folder in folders:
+            with suppress(OSError):  # The other files of a damaged backup can still be restored.
+                for file in _scan_folder(self.folder / top / folder.name):
+                    if not file.name.startswith("."):
+                        yield f"{top}/{folder.name}/{file.name}", get_regular_file_size(file)
+
+
+def _identify_volume(folder: Path) -> int | None:
+    """Return the number of the volume on which a folder is or would be, or None if it has none."""
+    with suppress(OSError):
+        return find_existing_ancestor(folder).stat().st_dev
+    return None
 
 
 def _scan_folder(folder: Path) -> list[os.DirEntry[str]]:
-    """Return a folder's entries, or none if it is unreadable, a link or not a folder."""
-    with suppress(OSError):
+    """Return a folder's entries, or none if it is missing, forbidden, a link or not a folder."""
+    with suppress(FileNotFoundError, NotADirectoryError, PermissionError):
         if not folder.is_symlink():
             with os.scandir(folder) as entries:
                 return list(entries)
@@ -226,7 +281,10 @@ def _check_inside(folder: Path, path: str) -> None:
 
 def _copy_regular_file(source: Path, target: Path) -> bool:
     """Copy a regular file. Links are skipped because they can point anywhere."""
-    if source.is_symlink() or not source.is_file():
+    try:
+        if not stat.S_ISREG(source.lstat().st_mode):
+            return False
+    except OSError:
         return False
     try:
         copy_durably(source, target)  # A hard link would let a write in the inbox change our copy.

@@ -217,6 +217,7 @@ def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
         restored = _explain_restored_offices(store) if has_new_device else ()
         for line in (*format_pull_result(found), *format_open_matters(store), *restored):
             narrate(line)
+    found.check_readable()
     unknown = {
         format_fingerprint(log.device) for log, why in found.refused.items() if why == NOT_ADMITTED
     }

@@ -17,6 +17,7 @@ from support.walks.grown import DAYS
 from support.walks.reanalyzed import NEW, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk
 
+from fieldcam._util import system
 from fieldcam.errors import ExitCode
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.captures import retake
@@ -32,7 +33,6 @@ from fieldcam.storage.journal.events import (
     Sprayed,
     TreeListed,
 )
-from fieldcam.storage.sync import remotes
 from fieldcam.types import Answer, PlannedRoute, PlannedStop, Setting
 from fieldcam.workflows.reprocessing.reanalysis import (
     activate_results,
@@ -283,7 +283,7 @@ def test_a_drive_letter_without_a_drive_is_not_mounted(
 ) -> None:
     drive = tmp_path / "E"
     monkeypatch.setattr("os.path.ismount", drive.__eq__)  # As Windows answers for E:\.
-    monkeypatch.setattr(remotes, "is_media_path", lambda _: True)
-    assert not remotes.is_mounted(drive / "inbox")
+    monkeypatch.setattr(system, "is_media_path", lambda _: True)
+    assert not system.is_mounted(drive / "inbox")
     drive.mkdir()
-    assert remotes.is_mounted(drive / "inbox")
+    assert system.is_mounted(drive / "inbox")
