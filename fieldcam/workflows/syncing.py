@@ -26,7 +26,7 @@ from fieldcam.storage.sync.remotes import (
     open_remote,
 )
 from fieldcam.storage.sync.state import list_remotes, trust_office
-from fieldcam.storage.sync.status import RemoteStatus, SyncStatus, compute_sync_status
+from fieldcam.storage.sync.status import RemoteStatus, SyncStatus, Unsynced, compute_sync_status
 
 DRIVE_FOLDER = "fieldcam-sync"
 """The folder that a drive gets at its first sync."""
@@ -121,11 +121,13 @@ def format_sync_result(result: SyncResult) -> list[str]:
     """Return two lines, on the remote and on the office, and one more for each problem."""
     status = result.status
     remote = result.remote
-    content = format_count(status.records, "record")
+    content = format_count(status.records - remote.records_waiting, "record")
     if status.captures:
         photos = format_count(remote.sent + remote.confirmed, "photo")
         content = f"{photos} and {content}"
     copied = f"{remote.target.removesuffix(':')} now has {content}."
+    if left := Unsynced(remote.waiting, remote.records_waiting).label:
+        copied += f" It still lacks {left}."
     if remote.shares_disk and not result.is_confirmed:
         copied += " It is on this laptop, so it is not a backup."
     elif remote.place and not remote.shares_disk:

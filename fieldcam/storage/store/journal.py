@@ -70,6 +70,7 @@ _SCHEMA = (
 _ROUTINE_EVENTS = (events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved)
 """An entry that begins with one of these holds nobody's work, and is not counted as a record."""
 _IS_RECORD = f"kind NOT IN {tuple(kind.__name__ for kind in _ROUTINE_EVENTS)}"
+_REPLACED_FILES = "SELECT name FROM files WHERE bytes IS NULL"
 # Text is read as bytes, because SQLite refuses to return corrupted UTF-8.
 _SIGNED = "id, CAST(entry AS BLOB) AS entry, CAST(signature AS BLOB) AS signature"
 
@@ -243,9 +244,12 @@ class Journal:
 
     def list_files(self) -> list[NeededFile]:
         """Return the files that the entries need, once for each entry, newest first."""
-        replaced = "SELECT name FROM files WHERE bytes IS NULL"
-        sql = f"SELECT * FROM files WHERE name NOT IN ({replaced}) ORDER BY rowid DESC"
+        sql = f"SELECT * FROM files WHERE name NOT IN ({_REPLACED_FILES}) ORDER BY rowid DESC"
         return [NeededFile(**row) for row in self.query(sql)]
+
+    def list_replaced_files(self) -> set[str]:
+        """Return the names of the unreadable results that no entry needs any longer."""
+        return {row["name"] for row in self.query(_REPLACED_FILES)}
 
     def list_ingested_logs(self) -> frozenset[str]:
         """Return the paths of the sync logs whose entries are all here."""

@@ -32,6 +32,7 @@ from fieldcam.storage.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get
 from fieldcam.storage.sync.logs import InvalidLogError, ParsedLog, parse_log
 from fieldcam.storage.sync.state import read_kept_logs, read_retired
 from fieldcam.storage.sync.transport import Transport, get_regular_file_size
+from fieldcam.storage.sync.verification import record_verified
 from fieldcam.types import EntryId
 
 STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
@@ -218,6 +219,7 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
     wanted = _select_by_size(store, transport, result)
     folders = {(data / path).parent for path in wanted}
     result.unreadable.update(wanted)
+    intact = []
     try:
         make_folder(*folders)
         for path in transport.get(wanted, folder):
@@ -225,7 +227,7 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
             name = path.rpartition("/")[2]
             if staged.is_intact(name):
                 system.rename(folder / path, data / path)
-                result.files += 1
+                intact.append(path)
             else:
                 is_partial = (folder / path).read_bytes().endswith(ZERO_TAIL)
                 (result.incomplete if is_partial else result.corrupt).add(name)
@@ -234,6 +236,8 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
             system.flush_folder(parent)
     except OSError as error:
         raise to_storage_error(Path(error.filename2 or data), error) from error
+    result.files = len(intact)
+    record_verified(data, transport, intact)
 
 
 def _select_by_size(store: Store, transport: Transport, result: PullResult) -> list[str]:

@@ -20,6 +20,7 @@ from fieldcam.storage.sync.layout import (
     ReceiptName,
     SeqRanges,
     get_object_path,
+    is_intact,
 )
 from fieldcam.storage.sync.logs import LogFile, detect_data_kind, iter_unsent_logs
 from fieldcam.storage.sync.remotes import (
@@ -42,6 +43,7 @@ from fieldcam.storage.sync.transport import (
     Transport,
     get_regular_file_size,
 )
+from fieldcam.storage.sync.verification import find_unverified, record_verified
 from fieldcam.types import DataKind, EntryId
 
 MAX_RECEIPTS = 1000
@@ -51,7 +53,7 @@ PREFETCH_LOGS = 16
 
 
 class StoredCapture(NamedTuple):
-    """A capture's entry and the names of its images."""
+    """A capture's entry and the names of its files: its images, its calibration and its loop."""
 
     id: EntryId
     device: EntryId
@@ -61,11 +63,14 @@ class StoredCapture(NamedTuple):
 
 def list_stored_captures(journal: Journal) -> list[StoredCapture]:
     """Return the captures of all blocks, without reading their entries."""
-    images: dict[tuple[EntryId, EntryId, int], set[str]] = {}
+    files: dict[tuple[EntryId, EntryId, int], set[str]] = {}
     for file in journal.list_files():
-        if is_image(file.name):
-            images.setdefault((file.entry, file.device, file.seq), set()).add(file.name)
-    return [StoredCapture(*key, frozenset(names)) for key, names in images.items()]
+        files.setdefault((file.entry, file.device, file.seq), set()).add(file.name)
+    return [
+        StoredCapture(*key, frozenset(names))
+        for key, names in files.items()
+        if any(map(is_image, names))
+    ]
 
 
 def refresh_remote_state(store: StoreReader, transport: Transport, target: str) -> RemoteState:
@@ -88,6 +93,9 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     log_bytes = {
         path: size for path, size in expected.items() if size and listing.get(path) == size
     }
+    if isinstance(transport, FolderTransport):  # Logs are small enough to be read every time.
+        intact = filter(lambda path: is_intact(transport.folder / path), log_bytes)
+        log_bytes = {path: log_bytes[path] for path in intact}
     # Receipts that this folder wrote as an office confirm nothing.
     trusted = read_trusted_offices(data)
     names = [
@@ -166,13 +174,14 @@ def push_folder(
 ) -> Generator[PushProgress, None, None]:
     """Update a remote and read its receipts, yielding progress.
 
-    An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,
-    and pushed again if they are missing or differ.
+    An interrupted push resumes on the next call. Files pushed earlier are pushed again if they are
+    missing or differ. Entries that are stored meanwhile go with all of their files, or else wait.
     """
     data = store.folder.path
     journal = store.journal
     with TemporaryDirectory() as name:
         state = refresh_remote_state(store, transport, target)
+        state = _doubt_unverified(store, transport, state)
         captures = list_stored_captures(journal)
         before = _count_complete(captures, state)
         done = 0
@@ -226,6 +235,16 @@ def push_folder(
         finally:
             # If this is interrupted too, the next sync lists the remote.
             save_if_used(data, state, arrived=bool(uploaded))
+            record_verified(data, transport, uploaded)
+
+
+def _doubt_unverified(store: StoreReader, transport: Transport, state: RemoteState) -> RemoteState:
+    """Count a remote's unverified objects as lacking, so that a push reads or replaces them."""
+    sent = state.seqs
+    files = (file for file in store.journal.list_files() if (file.device, file.seq) in sent)
+    names = {get_object_path(file.name): file.name for file in files}
+    unverified = find_unverified(store.folder.path, transport, names)
+    return replace(state, lacking=state.lacking.union(names[path] for path in unverified))
 
 
 def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> set[str]:
@@ -239,7 +258,7 @@ def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> s
 
 
 def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> int:
-    """Count the captures whose entry and both images are on the remote."""
+    """Count the captures whose entry and files are all on the remote."""
     sent = state.seqs
     return sum(
         (capture.device, capture.seq) in sent and state.lacking.isdisjoint(capture.files)
@@ -266,9 +285,10 @@ def _iter_batches(
         whole = replace(state, lacking=frozenset())
         again = _count_complete(captures, whole) - _count_complete(captures, state)
         yield _Batch(tuple(state.lacking), again, None)
-    needed = {file.name for file in journal.list_files()}
+    replaced = journal.list_replaced_files()
     for log in iter_unsent_logs(journal, kind, state.sent):
-        yield _Batch(tuple(filter(needed.__contains__, log.objects)), log.captures, log)
+        objects = tuple(name for name in log.objects if name not in replaced)
+        yield _Batch(objects, log.captures, log)
 
 
 def _push_log(transport: Transport, log: LogFile, staging: Path) -> None:

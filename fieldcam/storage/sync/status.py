@@ -9,6 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from fieldcam._util.text import format_count
+from fieldcam.storage.store.journal import is_image
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader
 from fieldcam.storage.sync.layout import SeqRanges
@@ -120,7 +121,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     captures = list_stored_captures(store.journal)
     *earlier, own = store.own_devices or ("",)
     files = {path.name for path in store.objects.iter_paths()}
-    local = {capture.id for capture in captures if files.issuperset(capture.files)}
+    local = {capture.id for capture in captures if not any(map(is_image, capture.files - files))}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
     targets = []
@@ -212,7 +213,7 @@ def _count_copied(records: Sequence[tuple[EntryId, int]], copies: Iterable[_Copy
 
 
 def _find_copied(captures: Sequence[StoredCapture], copies: Iterable[_Copy]) -> set[EntryId]:
-    """Return the captures whose entry and images are all in one of the copies."""
+    """Return the captures whose entry and files are all in one of the copies."""
     copied = set()
     for copy in copies:
         numbers = SeqRanges.from_logs(copy.logs)

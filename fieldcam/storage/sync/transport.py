@@ -145,7 +145,11 @@ class FolderTransport:
 
         def copy(source: Path, target: Path) -> bool:
             self._check_connected()
-            return _copy_verified(source, target)
+            if _copy_verified(source, target):
+                return True
+            if os.path.lexists(target):  # By its name and size, it would pass for a good copy.
+                self.quarantine(target.relative_to(self.folder).as_posix())
+            return False
 
         with self._access():
             self._clear_obstacles(paths)
