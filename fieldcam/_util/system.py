@@ -47,7 +47,7 @@ RENAME_DELAYS_S = (0.01, 0.03, 0.1, 0.3, 0.6, 1.0) if IS_WINDOWS else ()
 """Windows can't rename an open file, and virus scanners open every new one for a moment."""
 MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 """The usual mount points of removable and network drives."""
-MOUNTS = Path("/proc/self/mounts")
+MOUNTS, BLOCK_DEVICES = Path("/proc/self/mounts"), Path("/sys/class/block")
 CONTROL_GROUPS, OWN_CONTROL_GROUPS = Path("/sys/fs/cgroup"), Path("/proc/self/cgroup")
 _MEMORY_FILES = (
     ("memory.max", "memory.current"),
@@ -67,6 +67,9 @@ _MAX_WINDOWS_PATH, _TEMP_NAME = 259, 38
 """In characters. Each file is first written under a temporary name."""
 _FLUSHABLE_TYPES = (stat.S_IFREG, stat.S_IFDIR)
 _MOVEFILE_REPLACE_EXISTING, _MOVEFILE_WRITE_THROUGH = 1, 8
+_FILE_SHARE_ALL, _IOCTL_STORAGE_QUERY_PROPERTY, _BUS_TYPE_INDEX = 7, 0x2D1400, 7
+_EXTERNAL_WINDOWS_BUSES = (4, 7, 12)
+"""FireWire, USB and SD."""
 _PR_SET_PDEATHSIG = 1
 _IPV4_OVER_IPV6 = ip_network("192.0.0.0/29")
 """What a phone gives out on a mobile network that has only IPv6 (RFC 7335)."""
@@ -251,13 +254,73 @@ def is_on_absent_drive(folder: Path) -> bool:
 
 
 def list_media_drives() -> list[Path]:
-    """Return the mount points of the writable drives that are plugged in."""
+    """Return the mount points of the drives that are plugged in, without internal disks."""
     import psutil
 
     # macOS also mounts its own recovery volume there, but hides it.
     shown = (drive for drive in psutil.disk_partitions() if "dontbrowse" not in drive.opts)
-    roots = {Path(drive.mountpoint) for drive in shown if drive.fstype}
-    return sorted(root for root in roots if is_media_path(root) and os.access(root, os.W_OK))
+    media = (drive for drive in shown if drive.fstype and is_media_path(Path(drive.mountpoint)))
+    external = (drive for drive in media if not _is_internal(drive.device, drive.opts))
+    return sorted({Path(drive.mountpoint) for drive in external})
+
+
+def _is_internal(device: str, options: str) -> bool:
+    """Return whether a partition is on a disk that is built into the computer."""
+    if "fixed" in options.split(","):  # Windows says that of USB hard disks and SSDs too.
+        return _read_windows_bus(device) not in _EXTERNAL_WINDOWS_BUSES
+    if sys.platform == "darwin":
+        return _is_internal_on_macos(device)
+    disk = _find_whole_disk(BLOCK_DEVICES / Path(device).resolve().name)
+    if not disk.exists():
+        return False
+    is_on_usb = any(part.startswith("usb") for part in disk.parts)
+    # A Thunderbolt disk is marked at its port, and an SD card differs from eMMC only by its type.
+    marks = [disk / "device/type", *(folder / "removable" for folder in disk.parents)]
+    values = {mark.read_text().strip() for mark in marks if mark.is_file()}
+    is_removable = _read_numbers(disk / "removable") == [1]
+    return not (is_on_usb or is_removable or values & {"removable", "SD"})
+
+
+def _read_windows_bus(device: str) -> int | None:
+    """Return the STORAGE_BUS_TYPE of a volume such as `D:`, or None if it is unknown."""
+    if sys.platform == "win32":
+        import _winapi
+
+        descriptor = (ctypes.c_uint32 * 256)()  # STORAGE_DEVICE_DESCRIPTOR
+        query = (ctypes.c_uint32 * 3)()  # STORAGE_PROPERTY_QUERY, whose zeros ask for that.
+        with suppress(OSError):
+            # A handle without any access needs no administrator.
+            path = f"\\\\.\\{Path(device).drive}"
+            handle = _winapi.CreateFile(path, 0, _FILE_SHARE_ALL, 0, _winapi.OPEN_EXISTING, 0, 0)
+            is_answered = ctypes.windll.kernel32.DeviceIoControl(
+                ctypes.c_void_p(handle),
+                _IOCTL_STORAGE_QUERY_PROPERTY,
+                query,
+                ctypes.sizeof(query),
+                descriptor,
+                ctypes.sizeof(descriptor),
+                ctypes.byref(ctypes.c_uint32()),
+                None,
+            )
+            _winapi.CloseHandle(handle)
+            return descriptor[_BUS_TYPE_INDEX] if is_answered else None
+    return None
+
+
+@cache
+def _is_internal_on_macos(device: str) -> bool:
+    described = subprocess.run(
+        ["diskutil", "info", "-plist", device], capture_output=True, check=False
+    )
+    return bool(re.search(rb"RemovableMediaOrExternalDevice</key>\s*<false/>", described.stdout))
+
+
+def _find_whole_disk(device: Path) -> Path:
+    """Return the disk in sysfs that holds a partition, or an encrypted or logical volume."""
+    device = device.resolve()
+    while below := next((device / "slaves").glob("*"), None):
+        device = below.resolve()
+    return device.parent if (device / "partition").exists() else device
 
 
 def identify_place(folder: Path) -> str:
@@ -292,13 +355,11 @@ def identify_disk(folder: Path) -> str:
         return UNKNOWN_DISK
     device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
     if not device.exists() and source.is_relative_to("/dev"):  # btrfs has virtual numbers.
-        device = Path("/sys/class/block") / source.resolve().name
+        device = BLOCK_DEVICES / source.resolve().name
     device = device.resolve()
     with suppress(OSError):  # A disk image lives on another disk.
         return identify_disk(Path((device / "loop/backing_file").read_text().strip()).parent)
-    while below := next((device / "slaves").glob("*"), None):  # An encrypted or logical volume.
-        device = below.resolve()
-    return str(device.parent if (device / "partition").exists() else device)
+    return str(_find_whole_disk(device))
 
 
 # The machine

@@ -7,29 +7,41 @@ progress and ask the pairing question.
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 
 from fieldcam._util import system
-from fieldcam._util.text import format_count
+from fieldcam._util.atomic import UNPLUGGED_HINT
+from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.errors import RemoteError
 from fieldcam.storage.store.folder import find_database
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.storage.sync import office
+from fieldcam.storage.sync.drives import (
+    find_inboxes,
+    find_sync_folders,
+    is_known_folder,
+    is_sync_folder,
+)
 from fieldcam.storage.sync.pull import PullResult
 from fieldcam.storage.sync.push import push_folder, refresh_remote_state
 from fieldcam.storage.sync.remotes import (
     is_on_same_disk,
     load_remote_state,
+    normalize_address,
+    normalize_existing_address,
     open_inbox,
     open_remote,
 )
-from fieldcam.storage.sync.state import list_remotes, trust_office
+from fieldcam.storage.sync.state import trust_office
 from fieldcam.storage.sync.status import RemoteStatus, SyncStatus, Unsynced, compute_sync_status
+from fieldcam.storage.sync.transport import FolderTransport
 
 DRIVE_FOLDER = "fieldcam-sync"
-"""The folder that a drive gets at its first sync."""
+"""The folder that a drive gets unless it has a sync folder."""
+READ_ONLY = "is read-only. Check its lock switch, or plug it in again."
 Ask = Callable[[str], bool]
 """Answers a pairing question. Only a person who has compared the fingerprint may say yes."""
 
@@ -41,6 +53,10 @@ class Drive:
     name: str
     folder: Path
     """The folder on it to sync to, which need not exist."""
+    is_known: bool = False
+    """Whether this data folder has synced to it before."""
+    problem: str = ""
+    """Why it cannot be used, as the rest of a sentence that begins with its name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,14 +75,30 @@ class SyncResult:
 
 
 def find_drives(data: Path) -> list[Drive]:
-    """Return the writable drives that are plugged in, except the one with the data folder."""
-    known = [folder for folder in map(Path, list_remotes(data)) if folder.is_absolute()]
-    drives = []
-    for root in system.list_media_drives():
-        if not is_on_same_disk(data, str(root)):
-            used = (folder for folder in known if folder.is_relative_to(root) and folder.is_dir())
-            drives.append(Drive(root.name or root.drive, next(used, root / DRIVE_FOLDER)))
-    return drives
+    """Return the drives that are plugged in, except the one with the data folder.
+
+    Those that were used before come first, and those that cannot be used last.
+    """
+    drives = (_inspect_drive(data, root) for root in system.list_media_drives())
+    return sorted(filter(None, drives), key=lambda drive: (bool(drive.problem), not drive.is_known))
+
+
+def _inspect_drive(data: Path, root: Path) -> Drive | None:
+    name = escape_surrogates(root.name or root.drive)
+    try:
+        next(root.iterdir(), None)  # A failing drive raises here.
+        if is_on_same_disk(data, str(root)):
+            return None
+        folders = find_sync_folders(data, root)
+    except OSError as error:
+        return Drive(name, root, problem=f"cannot be read: {error.strerror}. {UNPLUGGED_HINT}")
+    # A folder of that name may hold simulated data.
+    names = (DRIVE_FOLDER if number == 1 else f"{DRIVE_FOLDER}-{number}" for number in count(1))
+    free = (root / name for name in names if not is_sync_folder(root / name))
+    folder = folders[0] if folders else next(free)
+    is_writable = system.is_writable(folder if folders else root)
+    is_known = any(is_known_folder(data, folder) for folder in folders)
+    return Drive(name, folder, is_known, "" if is_writable else READ_ONLY)
 
 
 def sync_to_remote(
@@ -159,6 +191,29 @@ def iter_remote_problems(remote: RemoteStatus) -> Iterator[str]:
         )
 
 
+def list_inboxes(data: Path, text: str, warn: Callable[[str], None]) -> list[str]:
+    """Return the addresses to ingest for what a user typed, which may be a whole drive.
+
+    `warn` receives a line on each further folder there that belongs to another office.
+
+    Raises:
+        FieldcamError: If the address is invalid, or nothing is there.
+    """
+    address = normalize_address(text)
+    folders = find_inboxes(data, address)
+    if not folders:
+        return [normalize_existing_address(text)]
+    foreign = {
+        folder for folder in folders if office.is_other_office(data, FolderTransport(folder))
+    }
+    # A restored office is new to its own inbox, which is then the only one or the named one.
+    inboxes = [folder for folder in folders if folder not in foreign or str(folder) == address]
+    inboxes = inboxes or folders[:1]
+    for folder in sorted(foreign.difference(inboxes)):
+        warn(f"Skipped {folder}, which another office reads. To ingest it too, name it.")
+    return list(map(str, inboxes))
+
+
 def ingest_at_office(
     data: Path, address: str, ask: Ask, warn: Callable[[str], None] = lambda text: None
 ) -> PullResult:
@@ -172,7 +227,7 @@ def ingest_at_office(
     """
     inbox = open_inbox(address)
     with office.open_office(find_database(data), inbox) as store:
-        if office.is_other_office(store, inbox):
+        if office.is_other_office(data, inbox):
             warn(
                 f"This inbox has receipts from another office, so {data} will act as a second"
                 " office. If it replaces that one, run `fieldcam office retire` with the old"

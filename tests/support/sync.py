@@ -1,13 +1,16 @@
 """Laptops and an office in temporary folders, for sync tests."""
 
+import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
+from uuid import uuid4
 from zlib import crc32
 
 from pytest import MonkeyPatch
 
+from fieldcam._util import system
 from fieldcam.storage.journal.events import DeviceNamed
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import Store, open_read_only
@@ -98,3 +101,35 @@ def content(folder: Path) -> set[str]:
 def images(folder: Path) -> set[str]:
     """Return the names of the image files in a data folder or tree."""
     return {path.name for path in folder.glob("objects/*/*") if path.suffix in (".pgm", ".ppm")}
+
+
+class Ports:
+    """USB ports whose drives are folders. Only the system's list of mounts is made up."""
+
+    def __init__(self, media: Path, patch: MonkeyPatch) -> None:
+        self._media = media
+        self._roots: list[Path] = []
+        is_mount = os.path.ismount
+        patch.setattr(system, "MEDIA_FOLDERS", (media,))
+        patch.setattr(system, "list_media_drives", lambda: sorted(self._roots))
+        patch.setattr("os.path.ismount", lambda path: Path(path) in self._roots or is_mount(path))
+        give_disks(patch, self._identify_disk)
+
+    def plug_in(self, name: str, drive: Path | None = None) -> Path:
+        """Mount a new drive, or one that `unplug` returned, and return its mount point."""
+        root = self._media / name
+        root.mkdir(parents=True, exist_ok=True)
+        if drive is not None:
+            drive.replace(root)
+        self._roots.append(root)
+        return root
+
+    def unplug(self, root: Path) -> Path:
+        """Leave an empty mount point, and return where the drive's files are meanwhile."""
+        self._roots.remove(root)
+        drive = root.rename(self._media.with_name(f"unplugged-{uuid4()}"))
+        root.mkdir()
+        return drive
+
+    def _identify_disk(self, path: Path) -> str:
+        return next((root.name for root in self._roots if path.is_relative_to(root)), "internal")

@@ -23,6 +23,7 @@ from fieldcam._util.atomic import write_folder_durably
 from fieldcam.errors import ExitCode
 from fieldcam.storage.store.folder import DATABASE_NAME, LOCK_NAME, RESERVE_NAME
 from fieldcam.ui.cli.main import main
+from fieldcam.workflows.syncing import find_drives
 
 PHOTOS = 3
 CONTROL = "a sync that, to prove the check, omits the second flush"
@@ -136,6 +137,7 @@ def _iter_pulls(drive: _Drive) -> Iterator[Pull]:
         CONTROL: sync_with_one_flush,
     }
     drive.plug_in()
+    assert [offered.name for offered in find_drives(laptop.path)] == [drive.file_system]
     for action, run in actions.items():
         run()
         before = drive.hash_files()

@@ -10,6 +10,7 @@ from contextlib import closing
 from importlib import import_module
 from pathlib import Path
 from pkgutil import walk_packages
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -204,3 +205,24 @@ def test_memory_that_threads_freed_is_reused_and_then_released() -> None:
     printed = subprocess.check_output([sys.executable, "-c", HOLDING_THREADS])
     reused_mb, released_mb = map(int, printed.split())
     assert reused_mb < 60 and released_mb < 15
+
+
+@pytest.mark.skipif(not system.IS_LINUX, reason="it imitates sysfs")
+def test_internal_disks_are_not_drives(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    disks = {
+        "sda": ("ata1", ""),
+        "sdb": ("usb2/2-1", ""),
+        "mmcblk0": ("mmc0", "MMC"),
+        "mmcblk1": ("mmc1", "SD"),
+    }
+    mounts = [Mock(device="D:", mountpoint="/media/D", opts="rw,fixed")]
+    mounts.append(Mock(device="E:", mountpoint="/media/E", opts="ro,removable"))
+    for name, (bus, kind) in disks.items():
+        disk = tmp_path / bus / name
+        write_durably(disk / "device/type", kind.encode())
+        write_durably(disk / f"{name}p1/partition", b"1")
+        (tmp_path / f"{name}p1").symlink_to(disk / f"{name}p1")
+        mounts.append(Mock(device=f"/dev/{name}p1", mountpoint=f"/media/{name}", opts="rw"))
+    monkeypatch.setattr(system, "BLOCK_DEVICES", tmp_path)
+    monkeypatch.setattr(psutil, "disk_partitions", lambda: mounts)
+    assert [root.name for root in system.list_media_drives()] == ["E", "mmcblk1", "sdb"]

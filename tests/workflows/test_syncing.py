@@ -9,10 +9,9 @@ from unittest.mock import Mock
 
 import pytest
 from support.cli import Capture, run
-from support.sync import Laptop, Office, content, give_disks, give_each_folder_its_disk, images
+from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
 from support.walks.stored import StoredWalk, raw_pair
 
-from fieldcam._util import system
 from fieldcam._util.atomic import hash_from_disk
 from fieldcam.storage.store.journal import Journal
 from fieldcam.storage.store.store import open_read_only
@@ -23,7 +22,7 @@ from fieldcam.storage.sync.remotes import open_remote
 from fieldcam.storage.sync.state import read_trusted_offices
 from fieldcam.storage.sync.status import Unsynced, count_unsynced
 from fieldcam.types import DataKind
-from fieldcam.workflows.syncing import SyncResult, find_drives, format_sync_result, sync_to_remote
+from fieldcam.workflows.syncing import SyncResult, format_sync_result, sync_to_remote
 
 pytestmark = pytest.mark.integration
 
@@ -106,19 +105,6 @@ def test_the_count_follows_the_photos_and_the_copies(
     laptop.send(stick)
     (tmp_path / lost).rename(kept)
     assert count(laptop) == (1, 0)
-
-
-def test_a_drive_keeps_its_folder_and_the_data_disk_is_not_offered(
-    laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    stick = tmp_path / "STICK"
-    stick.mkdir()
-    give_disks(monkeypatch, lambda path: "usb" if path.is_relative_to(stick) else "internal")
-    monkeypatch.setattr(system, "list_media_drives", lambda: [tmp_path, stick])
-    (drive,) = find_drives(laptop.path)
-    assert drive.folder.parent == stick
-    laptop.send(stick / "orchard")
-    assert [drive.folder for drive in find_drives(laptop.path)] == [stick / "orchard"]
 
 
 def sync(laptop: Laptop, target: Path) -> SyncResult:

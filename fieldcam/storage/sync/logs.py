@@ -9,13 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 from hashlib import sha256
+from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import time_ns
 
 import msgspec
 
-from fieldcam._util.limits import LOG, read_untrusted
+from fieldcam._util.limits import LOG, open_untrusted, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.storage.journal import events
@@ -29,6 +30,7 @@ from fieldcam.types import DataKind, EntryId
 
 LOG_FORMAT = 5
 MAX_PROBED_LOGS = 5
+MAX_HEADER_BYTES = 1000
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
 INCOMPLETE_LOG = "it is incomplete, and will be read again"
 MAX_ENTRIES = 100
@@ -104,6 +106,14 @@ def detect_data_kind(transport: Transport, target: str) -> DataKind | None:
     if headers and all(header.form < LOG_FORMAT for header in headers):
         raise make_version_error(target, "0.10.0")
     return next((header.data for header in headers if header.form == LOG_FORMAT), None)
+
+
+def peek_data_kind(folder: Path) -> DataKind | None:
+    """Return the kind of data in a folder's first readable log, or None if it has none."""
+    for path in islice(folder.glob(f"{LOG_FOLDER}/*/*.jsonl"), MAX_PROBED_LOGS):
+        with suppress(InvalidLogError, InputError), open_untrusted(path, LOG) as log:
+            return _parse_header(log.readline(MAX_HEADER_BYTES)).data
+    return None
 
 
 def dump_log(data: DataKind, entries: Sequence[VerifiedEntry]) -> LogFile:

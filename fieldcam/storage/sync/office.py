@@ -22,6 +22,7 @@ from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, StorageError, StorageFullError
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.folder import find_database, open_data_folder, read_data_kind
+from fieldcam.storage.store.identity import read_own_devices
 from fieldcam.storage.store.signing import format_fingerprint, parse_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.storage.sync.layout import (
@@ -184,12 +185,12 @@ def _is_read_only_or_full(error: StorageError) -> bool:
     return is_read_only or isinstance(cause, PermissionError | StorageFullError)
 
 
-def is_other_office(store: Store, inbox: Inbox) -> bool:
+def is_other_office(data: Path, inbox: Inbox) -> bool:
     """Return whether only other offices have receipts in an inbox, which suggests a typo."""
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
-    retired = read_retired(store.folder.path)
+    retired = read_retired(data)
     offices = {n.office for n in names if n and format_fingerprint(n.office) not in retired}
-    return bool(offices) and offices.isdisjoint(store.own_devices)
+    return bool(offices) and offices.isdisjoint(read_own_devices(data))
 
 
 def list_unknown_devices(store: Store, inbox: Inbox) -> list[EntryId]:

@@ -101,7 +101,7 @@ def get_remote_id(transport: Transport) -> str:
 def load_remote_state(data: Path, target: str, transport: Transport) -> RemoteState:
     """Load the saved state of the remote that is currently at this address.
 
-    Another mounted drive at the same path is accepted silently.
+    Another mounted drive at the same path is a remote of its own.
 
     Raises:
         RemoteUnreachableError: If the folder is not one that was synced to, such as the empty mount

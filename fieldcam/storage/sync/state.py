@@ -1,6 +1,7 @@
 """The saved state of each remote (`sync/<hash>.json`), and the receipts from offices.
 
-Two USB drives that are mounted at the same path in turn count as two remotes.
+Two USB drives that are mounted at the same path in turn count as two remotes, and one drive keeps
+its state wherever it is mounted.
 """
 
 from collections.abc import Mapping, Set
@@ -9,13 +10,14 @@ from hashlib import sha256
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, check_present
 from fieldcam.storage.store.signing import SigningKey, find_signer, format_fingerprint
-from fieldcam.storage.sync.layout import ReceiptName, SeqRanges
+from fieldcam.storage.sync.layout import ReceiptName, SeqRanges, read_folder_id
 
 RECEIPT_FORMAT = 2
 _OFFICES_FILE = f"{SYNC_STATE_FOLDER}/offices.txt"
@@ -188,7 +190,10 @@ class RemoteState(msgspec.Struct, frozen=True):
 
 def load_state(data: Path, target: str, remote_id: str) -> RemoteState:
     """Load a remote's state. `remote_id` is empty unless the remote is a folder."""
-    return _read_state(_get_state_path(data, target, remote_id)) or RemoteState(target, remote_id)
+    if state := _read_state(_get_state_path(data, target, remote_id)):
+        return state
+    moved = (state for state in load_all_states(data) if remote_id and state.place == remote_id)
+    return replace(next(moved, RemoteState(target, remote_id)), target=target)
 
 
 def load_all_states(data: Path) -> tuple[RemoteState, ...]:
@@ -214,6 +219,7 @@ def forget_remote(data: Path, target: str) -> None:
     for state in load_all_states(data):
         if state.target == target:
             _get_state_path(data, target, state.place).unlink(missing_ok=True)
+            get_verified_path(data, state.place).unlink(missing_ok=True)
 
 
 def save_state(data: Path, state: RemoteState) -> None:
@@ -224,6 +230,16 @@ def save_state(data: Path, state: RemoteState) -> None:
     if state.place:
         # Remove the state saved before the folder had an ID.
         _get_state_path(data, state.target, "").unlink(missing_ok=True)
+        for other in load_all_states(data):
+            is_elsewhere = other.place == state.place and other.target != state.target
+            # A copy of a folder has its ID too, and remains a remote of its own.
+            if is_elsewhere and read_folder_id(Path(other.target)) != other.place:
+                _get_state_path(data, other.target, other.place).unlink(missing_ok=True)
+
+
+def get_verified_path(data: Path, remote_id: str) -> Path:
+    """Return the file that lists what has been verified in a remote folder."""
+    return data / SYNC_STATE_FOLDER / f"{remote_id}.verified"
 
 
 def _get_state_path(data: Path, target: str, remote_id: str) -> Path:

@@ -11,7 +11,8 @@ from pathlib import Path
 import msgspec
 
 from fieldcam._util.atomic import write_durably
-from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, check_present
+from fieldcam.storage.store.folder import check_present
+from fieldcam.storage.sync.state import get_verified_path
 from fieldcam.storage.sync.transport import FolderTransport, Transport
 
 
@@ -33,16 +34,13 @@ def record_verified(data: Path, transport: Transport, paths: Collection[str]) ->
     if paths and isinstance(transport, FolderTransport) and transport.remote_id:
         check_present(data)
         times_ns = _load_times(data, transport) | _read_times(transport, paths)
-        write_durably(_get_path(data, transport), msgspec.json.encode(times_ns))
-
-
-def _get_path(data: Path, transport: FolderTransport) -> Path:
-    return data / SYNC_STATE_FOLDER / f"{transport.remote_id}.verified"
+        write_durably(get_verified_path(data, transport.remote_id), msgspec.json.encode(times_ns))
 
 
 def _load_times(data: Path, transport: FolderTransport) -> dict[str, int]:
     with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError):
-        return msgspec.json.decode(_get_path(data, transport).read_bytes(), type=dict[str, int])
+        content = get_verified_path(data, transport.remote_id).read_bytes()
+        return msgspec.json.decode(content, type=dict[str, int])
     return {}
 
 

@@ -44,23 +44,25 @@ def ingest(inbox: str, /, *, data: DataFolder = None) -> None:
     In a terminal, it asks whether to accept each new laptop. Scripts use `office name`.
 
     Args:
-        inbox: The folder that the laptops sync to.
+        inbox: The drive or the folder that the laptops sync to.
     """
     from fieldcam.storage.store.store import open_read_only
-    from fieldcam.storage.sync.remotes import normalize_existing_address
-    from fieldcam.workflows.syncing import ingest_at_office
+    from fieldcam.workflows.syncing import ingest_at_office, list_inboxes
 
     database = resolve_office_database(data)
-    address = normalize_existing_address(inbox)
-    found = ingest_at_office(database.parent, address, ask_to_pair, narrate)
-    with open_read_only(database.parent) as store:
-        for line in (*format_pull_result(found), *format_open_matters(store)):
+    for address in list_inboxes(database.parent, inbox, narrate):
+        narrate(f"Ingesting {address}")
+        found = ingest_at_office(database.parent, address, ask_to_pair, narrate)
+        for line in format_pull_result(found):
             narrate(line)
-    if found.receipt_error:
-        narrate(
-            "Could not write the receipts, so the laptops will get them later:"
-            f" {found.receipt_error}"
-        )
+        if found.receipt_error:
+            narrate(
+                "Could not write the receipts, so the laptops will get them later:"
+                f" {found.receipt_error}"
+            )
+    with open_read_only(database.parent) as store:
+        for line in format_open_matters(store):
+            narrate(line)
     _print_status(database, as_json=False)
 
 

@@ -44,7 +44,8 @@ def sync(
     """Push photos to a remote, or pull from one.
 
     Args:
-        target: A folder, `HOST:DIR` over SSH, or `s3://BUCKET/DIR` (default: all known remotes).
+        target: A drive, a folder, `HOST:DIR` over SSH, or `s3://BUCKET/DIR` (default: all known
+            remotes).
         status: Show the sync status without syncing.
         pull: Pull the data that other laptops and the office pushed to the remote.
         forget: Stop syncing to TARGET; its files are kept.
@@ -60,6 +61,7 @@ def sync(
     )
     from fieldcam.storage.store.signing import parse_fingerprint
     from fieldcam.storage.sync import state
+    from fieldcam.storage.sync.drives import resolve_drive
     from fieldcam.storage.sync.remotes import normalize_address, normalize_existing_address
 
     data = resolve_data_path(data)
@@ -78,7 +80,7 @@ def sync(
     if forget:
         _forget(data, target)
     elif target is not None and not status:
-        exchange(data, named(target))
+        exchange(data, resolve_drive(data, named(target)))
     elif not status:
         _sync_all(exchange, data)
     if target is None and not status and read_data_kind(data) is None:
@@ -144,14 +146,16 @@ def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
 
     An unreachable remote is reported on stderr but does not count as an error.
     """
-    from fieldcam.storage.sync.state import list_remotes
+    from fieldcam.storage.sync.drives import explain_absence, locate_remotes
 
-    targets = list_remotes(data)
-    if not targets:
+    present, absent = locate_remotes(data)
+    if not (present or absent):
         narrate("No remote is set up yet. Run `fieldcam sync TARGET` first.")
     failures = []
-    for target in targets:
+    for target in (*present, *absent):
         try:
+            if target in absent:
+                raise explain_absence(target)
             exchange(data, target)
         except RemoteUnreachableError as error:
             narrate(f"{target.removesuffix(':')}: {error}")

@@ -83,7 +83,7 @@ def test_unreachable_remotes_do_not_block_others(
     monkeypatch.setattr("fieldcam._util.system.MEDIA_FOLDERS", (tmp_path / "media",))
     laptop.walk(21)
     assert main(["--data", str(laptop.path), "sync"]) == ExitCode.OK
-    assert "not mounted. Plug in" in capsys.readouterr().err
+    assert "does not exist. Plug in" in capsys.readouterr().err
     assert not (stick / "fieldcam").exists()
     assert images(tmp_path / "copy") == images(laptop.path)
 

@@ -373,10 +373,10 @@ def test_truncated_file_at_office_is_sent_again(
 def test_never_synced_remote_is_reported(
     tmp_path: Path, office: Office, command: str, capsys: Capture
 ) -> None:
-    """For example, the root of a USB drive was given instead of the folder on it."""
-    for place in (tmp_path, tmp_path / "inbox"):
+    (empty := tmp_path / "empty").mkdir()
+    for place in (empty, tmp_path / "inbox"):
         assert main(["--data", str(office.path), *command.split(), str(place)]) == ExitCode.OK
-        assert ("No laptop has synced there" in capsys.readouterr().err) == (place == tmp_path)
+        assert ("No laptop has synced there" in capsys.readouterr().err) == (place == empty)
 
 
 def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:

@@ -16,7 +16,7 @@ from fieldcam.storage.sync.office import list_device_statuses
 from fieldcam.storage.sync.pull import NO_FILE
 from fieldcam.storage.sync.push import push_folder
 from fieldcam.storage.sync.remotes import open_remote
-from fieldcam.storage.sync.state import load_all_states
+from fieldcam.storage.sync.state import RemoteState, load_all_states, save_state
 from fieldcam.ui.cli.main import main
 
 pytestmark = pytest.mark.integration
@@ -62,7 +62,7 @@ def test_unreachable_host_is_named_with_one_colon(
     def away(target: str) -> None:
         raise RemoteUnreachableError("It is away.")
 
-    monkeypatch.setattr("fieldcam.storage.sync.state.list_remotes", lambda data: ("office:",))
+    save_state(laptop.path, RemoteState("office:"))
     monkeypatch.setattr("fieldcam.workflows.syncing.open_remote", away)
     assert sync(laptop) == ExitCode.OK
     assert "office: It is away." in capsys.readouterr().err

@@ -1,0 +1,126 @@
+"""A drive has one sync folder, which is recognized wherever the drive is mounted."""
+
+import errno
+import os
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from support.cli import Capture, run
+from support.sync import Laptop, Office, Ports, images
+from support.walks.stored import raw_pair, save
+
+from fieldcam._util import system
+from fieldcam.errors import ExitCode
+from fieldcam.storage.store.store import open_store
+from fieldcam.storage.sync.state import list_remotes
+from fieldcam.types import DataKind
+from fieldcam.workflows.syncing import DRIVE_FOLDER, find_drives
+
+pytestmark = pytest.mark.integration
+
+
+@pytest.fixture
+def ports(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ports:
+    return Ports(tmp_path / "media", monkeypatch)
+
+
+@pytest.fixture
+def laptop(tmp_path: Path) -> Laptop:
+    made = Laptop(tmp_path / "one")
+    made.walk(11, 12)
+    return made
+
+
+@pytest.fixture
+def other(tmp_path: Path) -> Laptop:
+    made = Laptop(tmp_path / "two")
+    made.walk(21)
+    return made
+
+
+@pytest.mark.parametrize("folder", ["", "orchard", "farm/2026/north"])
+def test_second_laptop_uses_the_folder_that_the_drive_has(
+    ports: Ports, laptop: Laptop, other: Laptop, capsys: Capture, folder: str
+) -> None:
+    stick = ports.plug_in("STICK")
+    laptop.send(stick / folder)
+    (drive,) = find_drives(other.path)
+    assert (drive.folder, drive.is_known) == (stick / folder, False)
+    run(capsys, "--data", other.path, "sync", stick)
+    assert images(stick / folder) == images(laptop.path) | images(other.path)
+
+
+def test_drive_is_one_remote_wherever_it_is_mounted(
+    ports: Ports, laptop: Laptop, capsys: Capture
+) -> None:
+    laptop.send((stick := ports.plug_in("STICK")) / "orchard")
+    moved = ports.plug_in("STICK1", ports.unplug(stick)) / "orchard"
+    laptop.walk(21)
+    assert [(drive.folder, drive.is_known) for drive in find_drives(laptop.path)] == [(moved, True)]
+    assert run(capsys, "--data", laptop.path, "sync")[0] == ExitCode.OK
+    assert images(moved) == images(laptop.path) and not list(stick.iterdir())
+    assert list_remotes(laptop.path) == (str(moved),)
+
+
+@pytest.mark.parametrize("named", ["", "orchard", DRIVE_FOLDER, "mistyped"])
+def test_ingest_takes_every_folder_of_a_drive(
+    ports: Ports, laptop: Laptop, other: Laptop, tmp_path: Path, capsys: Capture, named: str
+) -> None:
+    stick, office = ports.plug_in("STICK"), Office(tmp_path / "office")
+    office.admit(laptop, other)
+    laptop.send(stick / "orchard")
+    office.ingest(stick / "orchard")
+    other.send(stick / DRIVE_FOLDER)
+    assert find_drives(other.path)[0].folder == stick / "orchard"
+    assert run(capsys, "--data", office.path, "office", "ingest", stick / named)[0] == ExitCode.OK
+    assert images(office.path) == images(laptop.path) | images(other.path)
+
+
+def test_ingest_only_names_the_folder_of_another_office(
+    ports: Ports, laptop: Laptop, other: Laptop, tmp_path: Path, capsys: Capture
+) -> None:
+    stick, ours, theirs = ports.plug_in("STICK"), Office(tmp_path / "a"), Office(tmp_path / "b")
+    ours.admit(laptop)
+    laptop.send(stick / "ours")
+    other.send(stick / "theirs")
+    theirs.ingest(stick / "theirs")
+    for named in (stick, stick / "ours"):
+        stderr = run(capsys, "--data", ours.path, "office", "ingest", named)[2]
+        assert f"Skipped {stick / 'theirs'}" in stderr
+    assert images(ours.path) == images(laptop.path)
+    assert len(list(stick.glob("theirs/receipts/*"))) == 1
+
+
+def test_simulated_and_deleted_folders_are_not_used(
+    ports: Ports, laptop: Laptop, other: Laptop, tmp_path: Path, capsys: Capture
+) -> None:
+    stick = ports.plug_in("STICK")
+    with open_store(tmp_path / "demo", DataKind.SIMULATED) as store:
+        save(store, raw_pair(simulated=True))
+    run(capsys, "--data", tmp_path / "demo", "sync", stick / DRIVE_FOLDER)
+    other.send(stick / ".Trash-1000/orchard")
+    (drive,) = find_drives(laptop.path)
+    assert drive.folder.parent == stick and not drive.folder.exists()
+
+
+def test_known_drive_comes_first_and_unusable_ones_are_named(
+    ports: Ports, laptop: Laptop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    broken, _, locked, stick = map(ports.plug_in, ("BROKEN", "EOS_DIGITAL", "LOCKED", "STICK"))
+    laptop.send(stick / "orchard")
+    list_folder = Path.iterdir
+    fail = Mock(side_effect=OSError(errno.EIO, os.strerror(errno.EIO)))
+    monkeypatch.setattr(
+        Path, "iterdir", lambda path: (fail if path == broken else list_folder)(path)
+    )
+    monkeypatch.setattr(system, "is_writable", lambda path: path != locked)
+    drives = find_drives(laptop.path)
+    assert [drive.name for drive in drives] == ["STICK", "EOS_DIGITAL", "BROKEN", "LOCKED"]
+    assert "Input/output error" in drives[2].problem and "read-only" in drives[3].problem
+
+
+def test_drive_with_the_data_folder_is_not_offered(ports: Ports) -> None:
+    laptop = Laptop(ports.plug_in("STICK") / "data")
+    laptop.walk(11)
+    assert not find_drives(laptop.path)
