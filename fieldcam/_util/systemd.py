@@ -226,6 +226,8 @@ def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> 
     reason = _explain_result(result, status)
     if unit == BACKUP and status == str(ExitCode.STORAGE.value):
         reason = "The drive may be full, or a file corrupted."
+    elif unit == BACKUP and status == str(ExitCode.REMOTE.value):
+        reason = "This laptop has never used that drive, or it was unplugged."
     what = f"{_UNIT_LABELS.get(unit, unit)} failed on {at:%d %b at %H:%M}."
     return f"{what} {reason} Run `journalctl -u {unit}` for details."
 

@@ -16,6 +16,7 @@ from support.laptop_disk import CLONE, FOLDER, build_disk, find_unsupported_reas
 from support.virtual_laptop import VirtualLaptop, copy_disk
 
 from fieldcam.errors import ExitCode
+from fieldcam.storage.sync.layout import REMOTE_ID_NAME
 from fieldcam.ui.cli import main
 
 pytestmark = [pytest.mark.laptop, pytest.mark.timeout(4 * 3600)]
@@ -77,10 +78,21 @@ def test_usb_drive_gets_a_backup_and_a_full_one_is_reported(
     kiosk_disk: Path, tmp_path: Path
 ) -> None:
     full, empty = format_drive(tmp_path / "full", 256), format_drive(tmp_path / "empty", 65536)
+    stranger = format_drive(tmp_path / "stranger", 65536)
     with VirtualLaptop(copy_disk(tmp_path / "disk", kiosk_disk)) as laptop:
         wait_for_app(laptop, "full-drive")
+        # Both drives get the ID of a folder that the laptop has backed up to.
+        laptop.run(f"{AS_FIELDCAM} fieldcam backup /tmp/fieldcam")
+        (known := tmp_path / "known/fieldcam").mkdir(parents=True)
+        (known / REMOTE_ID_NAME).write_text(laptop.run(f"cat /tmp/fieldcam/{REMOTE_ID_NAME}"))
+        for drive in (full, empty):
+            subprocess.run(["mcopy", "-s", "-i", drive, known, "::"], check=True)
         laptop.run(f"{AS_FIELDCAM} {SAVE_CAPTURES} 2>/dev/null | head -5")
         images = laptop.run("find /var/lib/fieldcam -name '*.pgm' -printf '%f\\n'").split()
+        laptop.plug_in(stranger)
+        laptop.wait_for_text("never used that drive", FOLDER / "unknown-drive.png")
+        laptop.unplug(stranger)
+        laptop.run("while test -e /dev/disk/by-label/FIELDCAM; do sleep 1; done")
         laptop.plug_in(full)
         laptop.wait_for_text("The drive may be full", FOLDER / "full-drive.png")
         sleep(60)  # Any other message would replace it in this time.

@@ -168,16 +168,18 @@ def _format_analyzed(outcomes: Sequence[BacklogOutcome]) -> Iterator[str]:
         yield f"Not analyzed: {format_count(which, 'photo')}. {problem}"
 
 
-def backup(folder: str, /, *, data: DataFolder = None) -> None:
+def backup(folder: str, /, *, known_only: Switch = False, data: DataFolder = None) -> None:
     """Copy all photos and records to a folder, and verify every file.
 
     Args:
         folder: A folder on another disk or a USB drive.
+        known_only: Write only to a folder in FOLDER that this laptop has synced or backed up to.
     """
     from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.storage.store.signing import format_fingerprint
     from fieldcam.storage.store.store import open_store
     from fieldcam.storage.sync.backup import back_up
+    from fieldcam.storage.sync.drives import find_known_folder
     from fieldcam.storage.sync.remotes import is_on_same_disk, normalize_address, open_remote
     from fieldcam.storage.sync.transport import FolderTransport
 
@@ -187,6 +189,8 @@ def backup(folder: str, /, *, data: DataFolder = None) -> None:
         raise InputError(
             f"{target} is not a folder.", f"Use `fieldcam sync {target}` for this kind of remote."
         )
+    if known_only:
+        target = str(find_known_folder(data, Path(target)))
     with open_store(data) as store:
         files = show_updates(back_up(store, Path(target)), "file")
         fingerprints = ", ".join(map(format_fingerprint, store.journal.list_devices()))

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import shlex
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -11,6 +12,7 @@ from support.sync import Laptop, Office, Ports, images
 from support.walks.stored import raw_pair, save
 
 from fieldcam._util import system
+from fieldcam._util.systemd import BACKUP, load_unit_files
 from fieldcam.errors import ExitCode
 from fieldcam.storage.store.store import open_store
 from fieldcam.storage.sync.state import list_remotes
@@ -124,3 +126,28 @@ def test_drive_with_the_data_folder_is_not_offered(ports: Ports) -> None:
     laptop = Laptop(ports.plug_in("STICK") / "data")
     laptop.walk(11)
     assert not find_drives(laptop.path)
+
+
+@pytest.mark.parametrize("unit", [BACKUP, "fieldcam-sync.service"])
+def test_units_copy_only_to_a_drive_that_was_used_before(
+    ports: Ports, laptop: Laptop, other: Laptop, capsys: Capture, unit: str
+) -> None:
+    root = ports.plug_in("stick")
+    (text,) = (file.text for file in load_unit_files() if file.path.name == unit)
+    command = text.partition("ExecStart=fieldcam ")[2].partition("\n")[0]
+    arguments = shlex.split(command.replace("/media/fieldcam/stick", str(root)))
+    run(capsys, "--data", laptop.path, "backup", root / "fieldcam")
+    ours = ports.unplug(root)
+    laptop.walk(13)
+
+    ports.plug_in("stick")
+    run(capsys, "--data", laptop.path, *arguments)
+    assert not list(root.iterdir())
+    other.send(root / "fieldcam")
+    run(capsys, "--data", laptop.path, *arguments)
+    assert images(root / "fieldcam") == images(other.path)
+
+    ports.unplug(root)
+    ports.plug_in("stick", ours)
+    assert run(capsys, "--data", laptop.path, *arguments)[0] == ExitCode.OK
+    assert images(root / "fieldcam") == images(laptop.path)
