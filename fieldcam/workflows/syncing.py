@@ -7,6 +7,7 @@ progress and ask the pairing question.
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -14,9 +15,9 @@ from fieldcam._util import system
 from fieldcam._util.atomic import UNPLUGGED_HINT
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.errors import RemoteError
-from fieldcam.storage.store.folder import find_database
+from fieldcam.storage.store.folder import find_database, read_data_kind
 from fieldcam.storage.store.signing import format_fingerprint
-from fieldcam.storage.store.store import StoreReader
+from fieldcam.storage.store.store import StoreReader, open_read_only
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.storage.sync import office
 from fieldcam.storage.sync.drives import (
@@ -203,9 +204,11 @@ def list_inboxes(data: Path, text: str, warn: Callable[[str], None]) -> list[str
     folders = find_inboxes(data, address)
     if not folders:
         return [normalize_existing_address(text)]
-    foreign = {
-        folder for folder in folders if office.is_other_office(data, FolderTransport(folder))
-    }
+    foreign = set[Path]()
+    if read_data_kind(data) is not None:
+        with open_read_only(data) as store:
+            is_foreign = partial(office.is_other_office, store)
+            foreign = {folder for folder in folders if is_foreign(FolderTransport(folder))}
     # A restored office is new to its own inbox, which is then the only one or the named one.
     inboxes = [folder for folder in folders if folder not in foreign or str(folder) == address]
     inboxes = inboxes or folders[:1]
@@ -227,7 +230,7 @@ def ingest_at_office(
     """
     inbox = open_inbox(address)
     with office.open_office(find_database(data), inbox) as store:
-        if office.is_other_office(data, inbox):
+        if office.is_other_office(store, inbox):
             warn(
                 f"This inbox has receipts from another office, so {data} will act as a second"
                 " office. If it replaces that one, run `fieldcam office retire` with the old"

@@ -149,6 +149,15 @@ class DeviceNamed(Event, frozen=True):
         _check_name(self.name)
 
 
+class DeviceRetired(Event, frozen=True):
+    """A laptop or an office was lost. Its later entries are refused until it is named again."""
+
+    fingerprint: Line
+    """Not its ID, because a laptop may know its office only by the fingerprint."""
+    last_seq: Count = 0
+    """The number of its last entry that had arrived."""
+
+
 class SignedIn(Event, frozen=True):
     """The entry's operator signed in."""
 

@@ -22,7 +22,6 @@ from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, StorageError, StorageFullError
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.folder import find_database, open_data_folder, read_data_kind
-from fieldcam.storage.store.identity import read_own_devices
 from fieldcam.storage.store.signing import format_fingerprint, parse_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.storage.sync.layout import (
@@ -38,15 +37,17 @@ from fieldcam.storage.sync.pull import NOT_ADMITTED, PullResult, find_missing_ob
 from fieldcam.storage.sync.remotes import check_not_data_folder
 from fieldcam.storage.sync.state import (
     Receipt,
+    distrust_office,
     dump_receipt,
     load_all_states,
-    read_receipt,
+    load_newest_receipts,
+    read_office_receipts,
     read_retired,
     read_trusted_offices,
     reinstate,
-    retire,
 )
 from fieldcam.storage.sync.transport import FolderTransport, Inbox
+from fieldcam.storage.sync.trust import find_retirements, get_admitted_devices
 from fieldcam.types import DataKind, EntryId
 
 ARRIVED_BEFORE_NAMING = (
@@ -108,15 +109,6 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
         yield store
 
 
-def get_admitted_devices(store: StoreReader) -> frozenset[EntryId]:
-    """Return a folder's own devices and those that it has named. Others' names do not count."""
-    namings = store.load_catalog().facts.select(events.DeviceNamed)
-    own = store.own_devices
-    return frozenset(own).union(
-        statement.event.device for statement in namings if statement.entry.device in own
-    )
-
-
 def get_device_names(store: StoreReader) -> dict[EntryId, str]:
     """Return the latest name that any office has given to each device."""
     return {
@@ -132,6 +124,7 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     Raises:
         FieldcamError: If the inbox fails or is disconnected. What has arrived is kept.
     """
+    _record_retirements(store)
     # A laptop that is also the office admits itself.
     admitted = get_admitted_devices(store)
     result = pull_remote(store, inbox, admitted.__contains__)
@@ -140,8 +133,14 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     earlier = (
         receipt.written_at for receipt in read_office_receipts(data).values() if receipt.written_at
     )
+    # The laptops act on this list, so it must not pass on what any of them has merely stated.
+    retired = frozenset(
+        fingerprint
+        for fingerprint, retirement in find_retirements(store).items()
+        if retirement.author in (None, *store.own_devices)
+    )
     header = Receipt(
-        retired=(retired := read_retired(data)),
+        retired=retired,
         kept=frozenset(
             path
             for path in store.journal.list_ingested_logs()
@@ -179,25 +178,41 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     return result
 
 
+def _record_retirements(store: Store) -> None:
+    """Move into the journal, and so into backups, the retirements that it lacks."""
+    data = store.folder.path
+    reported = (receipt.retired for receipt in load_newest_receipts(data).values())
+    for fingerprint in sorted(read_retired(data).difference(*reported)):
+        store.append(_build_retirement(store, fingerprint))
+        distrust_office(data, fingerprint)
+        reinstate(data, fingerprint)
+
+
+def _build_retirement(store: Store, fingerprint: str) -> events.DeviceRetired:
+    devices = store.journal.list_devices().items()
+    last_seqs = {format_fingerprint(device): summary.last_seq for device, summary in devices}
+    return events.DeviceRetired(fingerprint, last_seqs.get(fingerprint, 0))
+
+
 def _is_read_only_or_full(error: StorageError) -> bool:
     cause = error.__cause__
     is_read_only = isinstance(cause, OSError) and cause.errno == errno.EROFS
     return is_read_only or isinstance(cause, PermissionError | StorageFullError)
 
 
-def is_other_office(data: Path, inbox: Inbox) -> bool:
+def is_other_office(store: StoreReader, inbox: Inbox) -> bool:
     """Return whether only other offices have receipts in an inbox, which suggests a typo."""
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
-    retired = read_retired(data)
+    retired = find_retirements(store)
     offices = {n.office for n in names if n and format_fingerprint(n.office) not in retired}
-    return bool(offices) and offices.isdisjoint(read_own_devices(data))
+    return bool(offices) and offices.isdisjoint(store.own_devices)
 
 
 def list_unknown_devices(store: Store, inbox: Inbox) -> list[EntryId]:
     """Return the devices with logs in an inbox that the office has neither admitted nor retired."""
     logs = filter(None, map(LogName.parse, inbox.list(LOG_FOLDER)))
     devices = {log.device for log in logs} - get_admitted_devices(store)
-    retired = read_retired(store.folder.path)
+    retired = find_retirements(store)
     return sorted(device for device in devices if format_fingerprint(device) not in retired)
 
 
@@ -226,7 +241,8 @@ def name_device(store: Store, typed: str, name: str) -> EntryId:
 def retire_device(store: Store, typed: str) -> list[str]:
     """Accept nothing more from a laptop or an office, and keep what it has already sent.
 
-    The laptops of a retired office whose data is in this folder are admitted under their names.
+    If a retired office's data is in this folder, its laptops are admitted under their names, and
+    the devices that it had retired stay retired.
 
     Returns:
         Those names.
@@ -240,34 +256,33 @@ def retire_device(store: Store, typed: str) -> list[str]:
         raise InputError(f"{fingerprint} is this machine.", "Retire it on another one.")
     namings = store.load_catalog().facts.select(events.DeviceNamed)
     admitted = get_admitted_devices(store)
+    retirements = find_retirements(store)
     offices = (office for state in load_all_states(data) for office in state.unknown_offices)
     known = *store.journal.list_devices(), *admitted, *read_office_receipts(data), *offices
     if fingerprint not in {
         *map(format_fingerprint, known),
         *read_trusted_offices(data),
-        *read_retired(data),
+        *retirements,
     }:
         raise InputError(
             f"This machine knows no device with the fingerprint {fingerprint}.",
             "`fieldcam office status` lists the laptops.",
         )
-    retire(data, {fingerprint})
-    retired = read_retired(data)
     adopted = {
         statement.event.device: statement.event.name
         for statement in namings
         if format_fingerprint(statement.entry.device) == fingerprint
         and statement.event.device not in admitted
-        and format_fingerprint(statement.event.device) not in retired
+        and format_fingerprint(statement.event.device) not in {fingerprint, *retirements}
     }
-    # Revoking its name keeps the laptop out of an office that is restored from a backup.
-    revoked = (
-        statement.entry.id
-        for statement in namings
-        if format_fingerprint(statement.event.device) == fingerprint
+    inherited = (
+        events.DeviceRetired(other, retirement.last_seq)
+        for other, retirement in retirements.items()
+        if retirement.author and format_fingerprint(retirement.author) == fingerprint
     )
-    for event in (*map(events.Undone, revoked), *starmap(events.DeviceNamed, adopted.items())):
-        store.append(event, why="a device was retired")
+    named = starmap(events.DeviceNamed, adopted.items())
+    store.append(_build_retirement(store, fingerprint), *inherited, *named)
+    distrust_office(data, fingerprint)
     return list(adopted.values())
 
 
@@ -279,6 +294,7 @@ def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
     known = journal.list_devices()
     names = dict.fromkeys(receipts.keys() & set(store.own_devices), "this machine")
     admitted = get_admitted_devices(store)
+    retired = find_retirements(store)
     given = get_device_names(store)
     names |= {key: name for key, name in given.items() if key in admitted}
     # Rejected logs are reported with their reason and not as gaps.
@@ -296,7 +312,7 @@ def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
             gaps=numbers.find_gaps(device),
             missing=missed[device],
             refused=_list_reasons(receipts.get(device, Receipt()), is_admitted=device in names),
-            is_retired=format_fingerprint(device) in read_retired(data),
+            is_retired=format_fingerprint(device) in retired,
             earlier_name="" if device in names else given.get(device, ""),
         )
         for device in sorted(
@@ -315,13 +331,6 @@ def _list_reasons(receipt: Receipt, *, is_admitted: bool) -> tuple[str, ...]:
         reasons.remove(NOT_ADMITTED)
         reasons.add(ARRIVED_BEFORE_NAMING)
     return tuple(sorted(reasons))
-
-
-def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:
-    """Return the office's latest receipt for each device. Other folders have none."""
-    paths = sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"), key=lambda path: path.stat().st_mtime)
-    names = filter(None, (ReceiptName.parse(path.relative_to(data).as_posix()) for path in paths))
-    return {name.device: read_receipt(data, name) for name in names}
 
 
 def _build_receipts(

@@ -4,7 +4,7 @@ An office pulls from its inbox, and a laptop pulls what others pushed. Entries a
 order, because the fold waits for whatever has not arrived. Until then, a file counts as missing.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cache
@@ -23,6 +23,8 @@ from fieldcam._util.atomic import (
 from fieldcam._util.limits import IMAGE, LOG, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, RemoteError, StorageBusyError, StorageError
+from fieldcam.storage.journal.entries import Entry
+from fieldcam.storage.journal.events import DeviceNamed, DeviceRetired
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects
 from fieldcam.storage.store.journal import NeededFile
 from fieldcam.storage.store.recovery import FileFault, FileProblem
@@ -30,16 +32,15 @@ from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.storage.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
 from fieldcam.storage.sync.logs import InvalidLogError, ParsedLog, parse_log
-from fieldcam.storage.sync.state import read_kept_logs, read_retired
+from fieldcam.storage.sync.state import read_kept_logs
 from fieldcam.storage.sync.transport import Transport, get_regular_file_size
+from fieldcam.storage.sync.trust import find_retirements
 from fieldcam.storage.sync.verification import record_verified
 from fieldcam.types import EntryId
 
 STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
 """The folder for pulled files until they are verified. It remains afterward."""
 _SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
-LOGS_PER_BATCH = 20
-"""The number of logs fetched together."""
 NOT_ADMITTED = "this device has not been admitted"
 RETIRED = "this device was retired"
 ZERO_TAIL = bytes(4096)
@@ -157,47 +158,76 @@ def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
     return tuple(file for file in stored if not is_present(file.name, file.bytes))
 
 
-def _list_new_logs(
-    store: Store, sizes: Mapping[str, int], result: PullResult, admits: Admits
-) -> list[LogName]:
-    """Return the logs to ingest among a remote's files, noting the refused ones in `result`."""
-    retired = read_retired(store.folder.path)
-    ingested = set(map(LogName.parse, store.journal.list_ingested_logs()))
-    names = sorted(filter(None, map(LogName.parse, sizes)))
-    result.devices = frozenset(name.device for name in names)
-    result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
-    kept = read_kept_logs(store.folder.path)
-    for name in names:
-        if format_fingerprint(name.device) in retired and name.path not in kept:
-            if name not in ingested:
-                result.refused[name] = RETIRED
-        elif not admits(name.device):
-            result.refused[name] = NOT_ADMITTED
-    return [name for name in names if name not in result.refused and name not in ingested]
-
-
 def _pull_entries(
     store: Store, transport: Transport, admits: Admits, folder: Path, result: PullResult
 ) -> None:
-    """Store the valid entries of each log as it arrives."""
+    """Store the valid entries of each new log, and note the refused logs in `result`."""
     sizes = transport.list(LOG_FOLDER)
-    names = _list_new_logs(store, sizes, result, admits)
-    for first in range(0, len(names), LOGS_PER_BATCH):
-        asked = names[first : first + LOGS_PER_BATCH]
-        fetched = set(transport.get([name.path for name in asked], folder))
-        result.unreadable |= {name.path for name in asked if sizes[name.path]} - fetched
-        for name in asked:
-            try:
-                if name.path not in fetched:
-                    raise InvalidLogError(NO_FILE)
-                log = _read_log(store, name, folder)
-            except InvalidLogError as refused:
-                result.refused[name] = str(refused)
-                continue
-            store.ingest(log.entries, "" if log.skipped else name.path)
-            if log.skipped:
-                result.partial[name] = log.skipped
-            (folder / name.path).unlink()
+    names = sorted(filter(None, map(LogName.parse, sizes)))
+    result.devices = frozenset(name.device for name in names)
+    result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
+    ingested = store.journal.list_ingested_logs()
+    wanted = _WantedEntries(store)
+    for name in names:
+        if wanted.select(name) and admits(name.device):
+            continue
+        if not wanted.is_retired(name.device):
+            result.refused[name] = NOT_ADMITTED
+        elif name.path not in ingested:
+            result.refused[name] = RETIRED
+    names = [name for name in names if name not in result.refused and name.path not in ingested]
+    fetched = set(transport.get([name.path for name in names], folder))
+    result.unreadable |= {name.path for name in names if sizes[name.path]} - fetched
+    result.refused |= {name: NO_FILE for name in names if name.path not in fetched}
+    names = [name for name in names if name.path in fetched]
+    # A retirement may arrive together with the stolen laptop's later entries.
+    wanted = _WantedEntries(store, _iter_device_entries(store, names, folder))
+    for name in names:
+        try:
+            log = _read_log(store, name, folder)
+        except InvalidLogError as refused:
+            result.refused[name] = str(refused)
+            continue
+        seqs = wanted.select(name)
+        entries = [verified for verified in log.entries if verified.entry.seq in seqs]
+        if len(entries) < len(log.entries):
+            result.refused[name] = RETIRED
+        elif log.skipped:
+            result.partial[name] = log.skipped
+        is_whole = name not in result.refused and not log.skipped
+        store.ingest(entries, name.path if is_whole else "")
+
+
+class _WantedEntries:
+    """All entries, except that a retired device's must be from before its retirement."""
+
+    def __init__(self, store: Store, arriving: Iterable[Entry] = ()) -> None:
+        self._retirements = find_retirements(store, arriving)
+        self._kept_logs = read_kept_logs(store.folder.path)
+        self._devices = store.journal.list_devices()
+
+    def is_retired(self, device: EntryId) -> bool:
+        """Return whether a device is retired."""
+        return format_fingerprint(device) in self._retirements
+
+    def select(self, log: LogName) -> range:
+        """Return the sequence numbers of the entries that are wanted from a log."""
+        retirement = self._retirements.get(format_fingerprint(log.device))
+        if retirement is None or log.path in self._kept_logs:
+            return range(log.first, log.last + 1)
+        # A thief could sign other entries under the numbers that are already here.
+        stored = self._devices[log.device].last_seq if log.device in self._devices else 0
+        return range(max(log.first, stored + 1), min(log.last, retirement.last_seq) + 1)
+
+
+def _iter_device_entries(store: Store, names: Iterable[LogName], folder: Path) -> Iterator[Entry]:
+    """Yield the entries of the downloaded logs that may name or retire a device."""
+    for name in names:
+        with suppress(InvalidLogError, InputError):
+            content = read_untrusted(folder / name.path, LOG)
+            if any(kind.__name__.encode() in content for kind in (DeviceNamed, DeviceRetired)):
+                log = parse_log(name, content, store.folder.kind)
+                yield from (verified.entry for verified in log.entries)
 
 
 def _read_log(store: Store, name: LogName, folder: Path) -> ParsedLog:

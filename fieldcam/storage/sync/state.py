@@ -17,7 +17,8 @@ from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, check_present
 from fieldcam.storage.store.signing import SigningKey, find_signer, format_fingerprint
-from fieldcam.storage.sync.layout import ReceiptName, SeqRanges, read_folder_id
+from fieldcam.storage.sync.layout import RECEIPT_FOLDER, ReceiptName, SeqRanges, read_folder_id
+from fieldcam.types import EntryId
 
 RECEIPT_FORMAT = 2
 _OFFICES_FILE = f"{SYNC_STATE_FOLDER}/offices.txt"
@@ -77,6 +78,13 @@ def read_receipt(folder: Path, name: ReceiptName) -> Receipt:
     return receipt
 
 
+def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:
+    """Return the office's latest receipt for each device. Other folders have none."""
+    paths = sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"), key=lambda path: path.stat().st_mtime)
+    names = filter(None, (ReceiptName.parse(path.relative_to(data).as_posix()) for path in paths))
+    return {name.device: read_receipt(data, name) for name in names}
+
+
 def load_newest_receipts(data: Path) -> dict[str, Receipt]:
     """Return the newest receipt of each path that this folder has ever seen on any remote."""
     try:
@@ -97,7 +105,7 @@ def record_receipts(data: Path, receipts: Mapping[str, Receipt]) -> None:
         for fingerprint in known[path].retired - newer[path].retired:
             reinstate(data, fingerprint)
     if retired := frozenset().union(*(receipt.retired for receipt in newer.values())):
-        retire(data, retired)
+        _write_fingerprints(data / _RETIRED_FILE, read_retired(data) | retired)
     if newer:
         write_durably(data / _NEWEST_FILE, msgspec.json.encode(known | newer))
 
@@ -113,9 +121,10 @@ def read_trusted_offices(data: Path) -> frozenset[str]:
     return _read_fingerprints(data / _OFFICES_FILE) - read_retired(data)
 
 
-def retire(data: Path, fingerprints: Set[str]) -> None:
-    """Accept no more records or receipts from these devices."""
-    _write_fingerprints(data / _RETIRED_FILE, read_retired(data) | fingerprints)
+def distrust_office(data: Path, fingerprint: str) -> None:
+    """Accept no more receipts from the office with this fingerprint, if they were accepted."""
+    if fingerprint in (trusted := _read_fingerprints(data / _OFFICES_FILE)):
+        _write_fingerprints(data / _OFFICES_FILE, trusted - {fingerprint})
 
 
 def read_kept_logs(data: Path) -> frozenset[str]:
@@ -127,13 +136,13 @@ def read_kept_logs(data: Path) -> frozenset[str]:
 
 
 def reinstate(data: Path, fingerprint: str) -> None:
-    """Reverse the retirement of a device, if it was retired."""
+    """Forget a retirement that `read_retired` has, if there is one."""
     if fingerprint in (retired := read_retired(data)):
         _write_fingerprints(data / _RETIRED_FILE, retired - {fingerprint})
 
 
 def read_retired(data: Path) -> frozenset[str]:
-    """Return the fingerprints of the retired laptops and offices."""
+    """Return the fingerprints of the retired devices that this folder has outside its journal."""
     return _read_fingerprints(data / _RETIRED_FILE)
 
 

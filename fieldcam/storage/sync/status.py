@@ -19,9 +19,9 @@ from fieldcam.storage.sync.state import (
     RemoteState,
     load_all_states,
     load_newest_receipts,
-    read_retired,
     read_trusted_offices,
 )
+from fieldcam.storage.sync.trust import find_retirements
 from fieldcam.types import EntryId
 
 
@@ -126,7 +126,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     confirmed: set[EntryId] = set()
     targets = []
     trusted = read_trusted_offices(data)
-    retired = read_retired(data)
+    retired = set(find_retirements(store))
     records = store.journal.list_records()
     states = _load_states(data)
     safe_copies = _list_safe_copies(states)
@@ -172,19 +172,19 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
 def _load_states(data: Path) -> list[RemoteState]:
     """Load the states of all remotes, with only the parts of their receipts that still hold."""
     newest = load_newest_receipts(data)
-    retired = read_retired(data)
+    trusted = read_trusted_offices(data)
     return [
-        replace(state, receipts=dict(_limit_receipts(state.receipts, newest, retired)))
+        replace(state, receipts=dict(_limit_receipts(state.receipts, newest, trusted)))
         for state in load_all_states(data)
     ]
 
 
 def _limit_receipts(
-    receipts: Mapping[str, Receipt], newest: Mapping[str, Receipt], retired: frozenset[str]
+    receipts: Mapping[str, Receipt], newest: Mapping[str, Receipt], trusted: frozenset[str]
 ) -> Iterator[tuple[str, Receipt]]:
-    """Yield the receipts of offices that still exist, without what they have withdrawn since."""
+    """Yield the receipts of the trusted offices, without what they have withdrawn since."""
     for path, receipt in receipts.items():
-        if format_fingerprint(path.split("/")[1]) not in retired:
+        if format_fingerprint(path.split("/")[1]) in trusted:
             last = newest.get(path, receipt)
             taken = receipt.taken & last.taken
             missing = receipt.missing | last.missing

@@ -237,8 +237,8 @@ def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
 def _make_admission(store: Store, fingerprints: frozenset[str]) -> Callable[[EntryId], bool]:
     """Return a predicate for trusted devices, which asks the user once about each new one."""
     from fieldcam.storage.store.signing import format_fingerprint
-    from fieldcam.storage.sync.office import get_admitted_devices
     from fieldcam.storage.sync.state import load_all_states, read_trusted_offices
+    from fieldcam.storage.sync.trust import get_admitted_devices
 
     data = store.folder.path
     # After a recovery, only the sync state remembers this folder's earlier identity.

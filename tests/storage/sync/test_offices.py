@@ -12,7 +12,7 @@ from support.sync import Laptop, Office, content, give_each_folder_its_disk, ima
 from support.walks.stored import StoredWalk, delete_database
 
 from fieldcam.errors import ExitCode
-from fieldcam.storage.journal.events import Calipered
+from fieldcam.storage.journal.events import Calipered, DeviceRetired
 from fieldcam.storage.store.recovery import verify_folder
 from fieldcam.storage.store.signing import KEY_NAME
 from fieldcam.storage.sync.layout import ReceiptName
@@ -20,6 +20,7 @@ from fieldcam.storage.sync.office import list_device_statuses
 from fieldcam.storage.sync.pull import NOT_ADMITTED, RETIRED
 from fieldcam.storage.sync.state import Receipt, dump_receipt, trust_office
 from fieldcam.ui.cli.main import main
+from fieldcam.workflows.syncing import ingest_at_office
 
 pytestmark = pytest.mark.integration
 
@@ -413,3 +414,64 @@ def test_office_that_lost_its_database_keeps_everything(
     assert (office.get_sync_status().captures, office.fingerprint) == (2, fingerprint)
     found = office.ingest(tmp_path / "inbox")
     assert not found.new and not found.refused and verify_folder(office.path).is_ok
+
+
+def run_on(machine: Laptop, *arguments: str | Path) -> int:
+    return main(["--data", str(machine.path), *map(str, arguments)])
+
+
+@pytest.mark.parametrize("backup", ["backup", "inbox"])
+@pytest.mark.parametrize("is_in_journal", [True, False])
+def test_restored_office_refuses_a_retired_laptop(
+    tmp_path: Path, laptop: Laptop, office: Office, backup: str, is_in_journal: bool
+) -> None:
+    inbox, restored = tmp_path / "inbox", Office(tmp_path / "restored")
+    office.ingest(inbox)
+    before_theft = images(laptop.path)
+    if is_in_journal:
+        run_on(office, "office", "retire", laptop.fingerprint)
+    else:  # Version 0.11.0 stored it this way.
+        (office.path / "sync/retired.txt").write_text(laptop.fingerprint)
+        office.ingest(inbox)
+    office.send(tmp_path / backup)
+    laptop.walk(21)
+    laptop.send(inbox)
+
+    trust = "--trust", office.fingerprint, "--trust", laptop.fingerprint
+    assert run_on(restored, "sync", tmp_path / backup, "--pull", *trust) == ExitCode.OK
+    assert images(restored.path) == before_theft
+    for retires_old_office in (False, True):
+        if retires_old_office:
+            run_on(restored, "office", "retire", office.fingerprint)
+        restored.pull(inbox)
+        ingest_at_office(restored.path, str(inbox), lambda question: laptop.fingerprint in question)
+        assert images(restored.path) == before_theft
+    run_on(restored, "office", "name", laptop.fingerprint, "found")
+    restored.ingest(inbox)
+    assert images(restored.path) == images(laptop.path)
+
+
+def test_laptop_cannot_retire_the_office_or_its_other_laptops(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox, other = tmp_path / "inbox", Laptop(tmp_path / "two")
+    office.admit(other)
+    with laptop.opened() as store:
+        store.append(DeviceRetired(other.fingerprint), DeviceRetired(office.fingerprint))
+    laptop.send(inbox)
+    other.pull(inbox)
+    other.walk(21)
+    other.send(inbox)
+    assert not office.ingest(inbox).refused
+    other.send(inbox)
+    assert other.get_sync_status().confirmed == 3
+
+
+def test_retired_office_confirms_nothing_until_it_is_trusted_again(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    office.ingest(tmp_path / "inbox")
+    for option, confirmed in (("--retire", 0), ("--trust-office", 2)):
+        assert run_on(laptop, "sync", option, office.fingerprint) == ExitCode.OK
+        status = laptop.get_sync_status()
+        assert (status.confirmed, status.targets[0].unknown_offices) == (confirmed, ())

@@ -55,6 +55,7 @@ def add_every_kind(walk: StoredWalk) -> None:
     for event in (
         e.SignedIn(),
         e.DeviceNamed(store.identity.device, "Crew 1"),
+        e.DeviceRetired("3f1c-9a02-77be-8d41-c5e0-12ab", 7),
         e.WalkOpened(block, later),
         e.AccuracyChecked(calibration.name, AccuracyOutcome.PASS, 20.0, 12, 0.4, 0.9),
         e.BlockDescribed(block, "'; DROP TABLE journal; --", "Fuji", 2026),
