@@ -28,10 +28,23 @@ def rename_block(store: Store, block: Block, name: str) -> None:
 
 
 def merge_blocks(store: Store, source: Block, target: Block) -> None:
-    """Count all of one block's data as part of another, whose name and details apply."""
+    """Count all of one block's data as part of another, whose name and details apply.
+
+    A detail that only the source has is kept.
+    """
     if source.id == target.id:
         raise InputError(f'"{source.label}" and "{target.label}" are already one block.')
-    store.append(*(events.BlockMerged(member, target.id) for member in source.members))
+    changes: list[events.Event] = [
+        events.BlockMerged(member, target.id) for member in source.members
+    ]
+    details = (
+        target.orchard or source.orchard,
+        target.variety or source.variety,
+        target.season or source.season,
+    )
+    if details != (target.orchard, target.variety, target.season):
+        changes += (events.BlockDescribed(member, *details) for member in target.members)
+    store.append(*changes)
 
 
 def split_block(store: Store, block: Block) -> tuple[EntryId, ...]:

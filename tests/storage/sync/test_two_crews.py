@@ -19,12 +19,14 @@ from support.walks.stored import StoredWalk
 
 from fieldcam._util import system
 from fieldcam.errors import ExitCode
+from fieldcam.season.commands import teamwork
 from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import remove, reopen
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
+from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import (
     BlockCreated,
     BlockDescribed,
@@ -287,3 +289,17 @@ def test_a_drive_letter_without_a_drive_is_not_mounted(
     assert not system.is_mounted(drive / "inbox")
     drive.mkdir()
     assert system.is_mounted(drive / "inbox")
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_merge_keeps_the_details_that_only_one_crew_entered(tmp_path: Path, order: int) -> None:
+    with Laptop(tmp_path / "office").opened() as store:
+        store.append(events.BlockCreated("North", orchard="Hollow"))
+        store.append(events.BlockCreated("north", variety="Gala", season=2026))
+        before = store.load_catalog().blocks
+        (pair,) = teamwork.find_likely_duplicates(store.load_catalog())
+        teamwork.merge_blocks(store, *pair[::order])
+        (block,) = store.load_catalog().blocks
+        assert (block.orchard, block.variety, block.season) == ("Hollow", "Gala", 2026)
+        teamwork.undo_block_change(store)
+        assert store.load_catalog().blocks == before
