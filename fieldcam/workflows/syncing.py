@@ -162,11 +162,16 @@ def format_sync_result(result: SyncResult) -> list[str]:
     if left := Unsynced(remote.waiting, remote.records_waiting).label:
         copied += f" It still lacks {left}."
     if remote.shares_disk and not result.is_confirmed:
-        copied += " It is on this laptop, so it is not a backup."
+        copied += " It is on this computer, so it is not a backup."
     elif remote.place and not remote.shares_disk:
         copied += " It is safe to unplug the drive."
     fingerprint = f"This laptop's fingerprint is {status.fingerprint}."
-    if result.is_confirmed:
+    if status.is_office and not status.records_confirmed:
+        confirmed = (
+            "Laptops get them with `fieldcam sync --pull`. This office's fingerprint is"
+            f" {status.fingerprint}."
+        )
+    elif result.is_confirmed:
         confirmed = "The office has confirmed all of them."
     elif status.records_confirmed:
         confirmed = f"The office has confirmed the earlier ones. {fingerprint}"

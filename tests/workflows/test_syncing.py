@@ -184,3 +184,19 @@ def test_photo_without_its_calibration_is_not_sent(tmp_path: Path) -> None:
         store.objects.path(calibration.name).unlink()
     remote = sync(laptop, tmp_path / "stick").remote
     assert (remote.sent, remote.waiting) == (0, 1)
+
+
+def test_office_counts_confirmed_photos_as_received_until_their_laptop_is_lost(
+    laptop: Laptop, tmp_path: Path, capsys: Capture
+) -> None:
+    inbox, office = tmp_path / "inbox", Office(tmp_path / "office")
+    laptop.send(inbox)
+    office.admit(laptop)
+    office.ingest(inbox)
+    assert count(office).photos == 0
+    out = run(capsys, "--data", office.path, "sync", "--status")[1]
+    assert "2 received from laptops, 0 only on this disk" in out and "has no backup" in out
+    out = run(capsys, "--data", office.path, "sync", inbox)[1]
+    assert "this laptop" not in out.lower() and "No office" not in out
+    run(capsys, "--data", office.path, "office", "retire", laptop.fingerprint)
+    assert count(office).photos == 2

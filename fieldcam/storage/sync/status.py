@@ -19,6 +19,7 @@ from fieldcam.storage.sync.state import (
     RemoteState,
     load_all_states,
     load_newest_receipts,
+    read_office_receipts,
     read_trusted_offices,
 )
 from fieldcam.storage.sync.trust import find_retirements
@@ -74,6 +75,14 @@ class SyncStatus:
     records_confirmed: int = 0
     records_waiting: int = 0
     """The number of records that are neither on another disk nor confirmed."""
+    received: int = 0
+    """The number of captures that this folder has confirmed as an office. Laptops have them too."""
+    records_received: int = 0
+
+    @property
+    def is_office(self) -> bool:
+        """Whether the folder has ingested other devices' work."""
+        return self.records_received > 0
 
 
 class Unsynced(NamedTuple):
@@ -100,7 +109,7 @@ class _Copy(NamedTuple):
 
 def count_unsynced(store: StoreReader) -> Unsynced:
     """Count what is only on this disk, fast enough to do between the clusters of a walk."""
-    copies = _list_safe_copies(_load_states(store.folder.path))
+    copies = _list_safe_copies(_load_states(store.folder.path)) + _list_laptop_copies(store)
     if any(copy.missing for copy in copies):  # Only then must each photo's files be looked up.
         status = compute_sync_status(store)
         return Unsynced(status.waiting, status.records_waiting)
@@ -129,7 +138,8 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     retired = set(find_retirements(store))
     records = store.journal.list_records()
     states = _load_states(data)
-    safe_copies = _list_safe_copies(states)
+    laptop_copies = _list_laptop_copies(store)
+    safe_copies = _list_safe_copies(states) + laptop_copies
     confirmed_copies = [copy for state in states for copy in _list_office_copies(state)]
     for state in states:
         remote_copy = _Copy(state.sent, state.lacking)
@@ -166,6 +176,8 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
         records=len(records),
         records_confirmed=_count_copied(records, confirmed_copies),
         records_waiting=len(records) - _count_copied(records, safe_copies),
+        received=len(local & _find_copied(captures, laptop_copies)),
+        records_received=_count_copied(records, laptop_copies),
     )
 
 
@@ -195,6 +207,17 @@ def _list_office_copies(state: RemoteState) -> list[_Copy]:
     """Return what each trusted office has confirmed by a receipt on a remote."""
     receipts = state.receipts.values()
     return [_Copy(receipt.taken & state.sent, receipt.missing) for receipt in receipts]
+
+
+def _list_laptop_copies(store: StoreReader) -> list[_Copy]:
+    """Return what this folder has confirmed as an office, to laptops that are not lost."""
+    receipts = read_office_receipts(store.folder.path)
+    retired = find_retirements(store) if receipts else {}
+    return [
+        _Copy(receipt.taken, frozenset())
+        for device, receipt in receipts.items()
+        if device not in store.own_devices and format_fingerprint(device) not in retired
+    ]
 
 
 def _list_safe_copies(states: Iterable[RemoteState]) -> list[_Copy]:

@@ -277,14 +277,21 @@ def format_status(status: SyncStatus) -> Iterator[str]:
     """Format the overall sync status, followed by each remote's."""
     from fieldcam.workflows.syncing import iter_remote_problems
 
+    photos_kept = f"{status.confirmed:,} confirmed by an office"
+    records_kept = f"{status.records_confirmed:,} confirmed"
+    if status.is_office:
+        photos_kept = f"{status.received:,} received from laptops"
+        records_kept = f"{status.records_received:,} received"
     yield (
-        f"{format_count(status.captures, 'photo')}: {status.confirmed:,} confirmed by an"
-        f" office, {status.waiting:,} only on this disk."
+        f"{format_count(status.captures, 'photo')}: {photos_kept},"
+        f" {status.waiting:,} only on this disk."
     )
     yield (
-        f"{format_count(status.records, 'record')}, such as caliper sizes: "
-        f"{status.records_confirmed:,} confirmed, {status.records_waiting:,} only on this disk."
+        f"{format_count(status.records, 'record')}, such as caliper sizes: {records_kept},"
+        f" {status.records_waiting:,} only on this disk."
     )
+    if status.is_office and all(remote.shares_disk for remote in status.targets):
+        yield "This office has no backup. Run `fieldcam backup` with a folder on another disk."
     if status.absent:
         photos = format_count(status.absent, "photo")
         yield f"{photos} arrived without images, and no known remote has them."

@@ -68,7 +68,10 @@ def describe_disk(disk: Disk) -> StatusLine:
 def describe_sync(status: SyncStatus) -> Iterator[StatusLine]:
     """Yield the numbers of unsynced and confirmed captures, and the last sync."""
     photos = f"{status.waiting:,} of {format_count(status.captures, 'photo')} only on this disk"
-    yield StatusLine("sync", f"{photos}; {status.confirmed:,} confirmed by an office")
+    if status.is_office:
+        yield StatusLine("sync", f"{photos}; {status.received:,} received from laptops")
+    else:
+        yield StatusLine("sync", f"{photos}; {status.confirmed:,} confirmed by an office")
     if status.records_waiting:
         yield StatusLine("", f"{format_count(status.records_waiting, 'record')} only on this disk")
     if status.targets:

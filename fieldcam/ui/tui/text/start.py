@@ -128,7 +128,7 @@ def choose_step(
 ) -> tuple[Band, Step]:
     """Return the band that says what is most urgent, and the row that does it."""
     verb = "is" if (unsynced.photos or unsynced.records) == 1 else "are"
-    sync_band = Band(Tone.ASK, "! SYNC", f"{unsynced.label} {verb} only on this laptop.")
+    sync_band = Band(Tone.ASK, "! SYNC", f"{unsynced.label} {verb} only on this computer.")
     if unsynced.photos:
         return sync_band, Step.SYNC
     for step in (Step.FORECAST, Step.WALK, Step.CALIPERS):
