@@ -5,7 +5,7 @@ progress and ask the pairing question.
 """
 
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
@@ -14,7 +14,7 @@ from pathlib import Path
 from fieldcam._util import system
 from fieldcam._util.atomic import UNPLUGGED_HINT
 from fieldcam._util.text import escape_surrogates, format_count
-from fieldcam.errors import RemoteError
+from fieldcam.errors import RemoteError, RemoteUnreachableError, StorageError
 from fieldcam.storage.store.folder import find_database, read_data_kind
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader, open_read_only
@@ -29,6 +29,7 @@ from fieldcam.storage.sync.drives import (
 from fieldcam.storage.sync.pull import PullResult
 from fieldcam.storage.sync.push import push_folder, refresh_remote_state
 from fieldcam.storage.sync.remotes import (
+    get_remote_id,
     is_on_same_disk,
     load_remote_state,
     normalize_address,
@@ -131,15 +132,30 @@ def sync_to_remote(
         )
     result = _load_result(store, target, state.place)
     for fingerprint in result.remote.unknown_offices:
-        question = (
-            f"An office has left a receipt. Its fingerprint is\n\n  {fingerprint}\n\n"
-            "Does `fieldcam office status` at your office show the same?"
-        )
-        if ask(question):
-            trust_office(data, fingerprint)
-            refresh_remote_state(store, transport, target)
-            result = _load_result(store, target, state.place)
+        if ask(format_office_question(fingerprint)):
+            result = accept_office(store, result.remote, fingerprint)
     return result
+
+
+def format_office_question(fingerprint: str) -> str:
+    """Return a laptop's pairing question."""
+    return (
+        f"An office has left a receipt. Its fingerprint is\n\n  {fingerprint}\n\n"
+        "Does `fieldcam office status` at your office show the same?"
+    )
+
+
+def accept_office(store: StoreReader, remote: RemoteStatus, fingerprint: str) -> SyncResult:
+    """Trust an office, and read its receipts on a remote without writing to that.
+
+    If the drive has been unplugged since its sync, the receipts count from the next one.
+    """
+    trust_office(store.folder.path, fingerprint)
+    with suppress(RemoteUnreachableError, StorageError):
+        transport = open_remote(remote.target)
+        if get_remote_id(transport) == remote.place:
+            refresh_remote_state(store, transport, remote.target)
+    return _load_result(store, remote.target, remote.place)
 
 
 def _load_result(store: StoreReader, target: str, remote_id: str) -> SyncResult:

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
+from types import MappingProxyType
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -24,6 +25,8 @@ from fieldcam.storage.sync.state import (
 )
 from fieldcam.storage.sync.trust import find_retirements
 from fieldcam.types import EntryId
+
+_FROM_START: Mapping[EntryId, int] = MappingProxyType({})
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,8 +110,11 @@ class _Copy(NamedTuple):
     """The files of these entries that it lacks."""
 
 
-def count_unsynced(store: StoreReader) -> Unsynced:
-    """Count what is only on this disk, fast enough to do between the clusters of a walk."""
+def count_unsynced(store: StoreReader, after: Mapping[EntryId, int] = _FROM_START) -> Unsynced:
+    """Count what is only on this disk, fast enough to do between the clusters of a walk.
+
+    `after` holds each device's last sequence number that is of no interest.
+    """
     copies = _list_safe_copies(_load_states(store.folder.path)) + _list_laptop_copies(store)
     if any(copy.missing for copy in copies):  # Only then must each photo's files be looked up.
         status = compute_sync_status(store)
@@ -118,7 +124,8 @@ def count_unsynced(store: StoreReader) -> Unsynced:
     records = 0
     for device, summary in store.journal.list_devices().items():
         for first, last in (*safe.find_gaps(device), (safe.get_last(device) + 1, summary.last_seq)):
-            new_photos, new_records = store.journal.count_range(device, first, last)
+            start = max(first, after.get(device, 0) + 1)
+            new_photos, new_records = store.journal.count_range(device, start, last)
             photos += new_photos
             records += new_records
     return Unsynced(photos, records)

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import date
 from functools import partial
@@ -16,19 +16,18 @@ from textual.screen import Screen
 
 from fieldcam.camera.autocapture.machine import PassEnded
 from fieldcam.camera.recording import Playback
-from fieldcam.errors import FieldcamError
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.store.recovery import run_startup_check
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
-from fieldcam.types import DataKind
+from fieldcam.storage.sync.status import count_unsynced
+from fieldcam.types import DataKind, EntryId
 from fieldcam.types.state import AnalysisState
 from fieldcam.ui.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
 from fieldcam.ui.demo.office import DemoOffice, open_office
 from fieldcam.ui.terminal.appearance import Switch
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.basic import NoticeDialog
-from fieldcam.ui.tui.dialogs.sync import PairingDialog, SyncDialog
 from fieldcam.ui.tui.runner import run_app
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.check_screen import CHECK_GROUP
@@ -60,8 +59,9 @@ PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} cl
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."
 PAUSED = "Paused. Press P to go on, or press Ctrl+R to start again."
 YOUR_TURN = "Your turn: click a fruit to correct the list, or confirm it as it is."
+SYNCING = "The demo syncs to a drive, as S does. The top bar shows the progress."
 AT_OFFICE = "The drive goes to the office, which runs `fieldcam office ingest`."
-RECEIPT = "The laptop reads that receipt at its next sync. The demo will say yes to this office."
+TRUSTING = "The laptop's next sync has found that receipt. The demo trusts this office."
 THE_END = "The office has confirmed all photos. That is the whole job. Press Q to quit."
 TURN_S = 10.0
 """How long a card, the last list and the forecast wait for the user, who may only be watching."""
@@ -83,8 +83,12 @@ class DemoRun:
     visit_index: int = 0
     playback: Playback = field(default_factory=Playback)
     setup: WalkSetup = field(init=False)
+    earlier_seqs: dict[EntryId, int] = field(init=False)
+    """Each device's last entry from earlier runs, whose temporary offices are gone."""
 
     def __post_init__(self) -> None:
+        devices = self.store.journal.list_devices()
+        self.earlier_seqs = {device: summary.last_seq for device, summary in devices.items()}
         self.setup = WalkSetup(self.store, lambda: self.today)
         self.setup.sign_in(OPERATOR)
 
@@ -136,6 +140,7 @@ class DemoApp(FieldcamApp):
         self._sync_results: asyncio.Queue[SyncResult | None] = asyncio.Queue()
         assert self.sync is not None  # The demo has a data folder.
         self.sync.find_drives = lambda: [run.office.drive]
+        self.sync.count_unsynced = partial(count_unsynced, after=run.earlier_seqs)
         self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
         run.playback.on_end = partial(self.call_later, self._go_on)
 
@@ -153,7 +158,7 @@ class DemoApp(FieldcamApp):
     def on_mount(self) -> None:
         """Say what will happen, and keep the caption on whichever screen is shown."""
         if not self._is_over:
-            self.run_worker(self._show_card(INTRODUCTION))
+            self.run_worker(self._show_introduction())
         self.screen_change_signal.subscribe(self, self._caption_new_screen)
 
     def intercept_key(self, key: str) -> bool:
@@ -290,49 +295,43 @@ class DemoApp(FieldcamApp):
         self._pressed_s = monotonic()
         while monotonic() < self._pressed_s + TURN_S or not isinstance(self.screen, FullScreen):
             await asyncio.sleep(POLL_S)
-        if await self._sync_to_drive() is None:
+        assert self.sync is not None
+        sync_to_drive = partial(self.sync.start, str(self._run.office.drive.folder))
+        if await self._play_step(SYNCING, sync_to_drive) is None:
             return
-        try:
-            ingested = await asyncio.to_thread(self._run.office.ingest)
-        except FieldcamError as error:
-            self._announce(Notice(str(error), bad=True))
-            return
-        await self._show_card([AT_OFFICE, ingested, RECEIPT])
-        result = await self._sync_to_drive()
+        self._announce(Notice(AT_OFFICE))
+        ingest = asyncio.to_thread(self._run.office.ingest)
+        ingested, _ = await asyncio.gather(ingest, asyncio.sleep(READ_S))
+        result = await self._play_step(ingested, sync_to_drive)
+        if result is not None and result.remote.unknown_offices:
+            trust = partial(self.sync.trust, result.remote.unknown_offices[0])
+            result = await self._play_step(TRUSTING, trust)
         if result is not None and result.is_confirmed:
             self._announce(Notice(THE_END))
 
-    async def _sync_to_drive(self) -> SyncResult | None:
-        """Run the app's sync, saying yes for the user, and return its result or None on failure."""
+    async def _play_step(self, caption: str, start: Callable[[], None]) -> SyncResult | None:
+        """Run a step of the sync under a caption, and return its result or None on failure."""
         assert self.sync is not None
-        self._sync_results = asyncio.Queue()  # The user may have synced before.
-        self.sync.start(str(self._run.office.drive.folder))
-        while self._sync_results.empty():
-            if isinstance(question := self.screen, PairingDialog):
-                await self._close_later(question, READ_S, partial(question.action_answer, True))
+        while self.sync.is_running:  # The user may be syncing too.
             await asyncio.sleep(POLL_S)
-        result = self._sync_results.get_nowait()
-        if result is not None and isinstance(dialog := self.screen, SyncDialog):
-            await self._close_later(dialog, READ_S, dialog.dismiss)
+        self._sync_results = asyncio.Queue()
+        self._announce(Notice(caption))
+        start()
+        result, _ = await asyncio.gather(self._sync_results.get(), asyncio.sleep(READ_S))
         return result
 
     def on_sync_ended(self, event: SyncEnded) -> None:
         """Pass the result of a sync to the demo's ending."""
         self._sync_results.put_nowait(event.result)
 
-    async def _show_card(self, paragraphs: Sequence[str]) -> None:
-        card = NoticeDialog(paragraphs)
+    async def _show_introduction(self) -> None:
+        """Show the card until it has been read, unless the user closes it first."""
+        card = NoticeDialog(INTRODUCTION)
         await self.push_screen(card)
-        await self._close_later(card, TURN_S, card.dismiss)
-
-    async def _close_later(
-        self, dialog: Screen[Any], delay_s: float, close: Callable[[], object]
-    ) -> None:
-        """Close a dialog once it has been read, unless the user does that first."""
-        due_s = monotonic() + delay_s
-        while dialog in self.screen_stack:
-            if monotonic() > due_s and self.screen is dialog:
-                close()
+        due_s = monotonic() + TURN_S
+        while card in self.screen_stack:
+            if monotonic() > due_s:
+                card.dismiss()
             await asyncio.sleep(POLL_S)
 
     def _change_visit(self, visit_index: int) -> None:

@@ -37,7 +37,7 @@ class DemoOffice:
 def open_office(laptop: Path) -> Iterator[DemoOffice]:
     """Yield a new office. Afterward, delete it, and make the data folder `laptop` forget it."""
     with TemporaryDirectory(prefix="fieldcam-demo-", ignore_cleanup_errors=True) as name:
-        office = DemoOffice(Drive("DEMO", Path(name, "drive")), Path(name, "office"))
+        office = DemoOffice(Drive("DEMO", Path(name, "drive"), is_known=True), Path(name, "office"))
         try:
             yield office
         finally:

@@ -39,6 +39,7 @@ from textual.widgets import Input
 from textual.worker import WorkerFailed
 
 from fieldcam._util import system
+from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.errors import SignalInterrupt
 from fieldcam.ui.terminal.appearance import (
     DARK,
@@ -190,6 +191,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     _should_exit = False
     sync_label = ""
     """What the top bar says about the sync."""
+    is_sync_waiting = False
+    """Whether that is a failure or a question, which the top bar highlights."""
 
     def __init__(self, appearance: Appearance = DEFAULT_APPEARANCE) -> None:
         """Create the app, with the colors and other switches that were last chosen."""
@@ -335,9 +338,19 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     def raise_if_crashed(self) -> None:
         """Raise RuntimeError with the cause if the app crashed. Call this after `run`."""
         if self.return_code:
-            error = self._exception
-            cause = error.error if isinstance(error, WorkerFailed) else error
-            raise RuntimeError("The user interface crashed.") from cause
+            raise RuntimeError("The user interface crashed.") from self._exception
+
+    def report_error(self, text: str) -> None:
+        """Tell the user about a background worker's error; subclasses override this."""
+        self.notify(text, severity="error", markup=False)
+
+    def _handle_exception(self, error: Exception) -> None:
+        """Report a background worker's error and go on. Textual would end the app."""
+        if not isinstance(error, WorkerFailed):
+            super()._handle_exception(error)
+        elif isinstance(cause := error.error, Exception):
+            is_of_system = isinstance(cause, OSError)
+            self.report_error(f"{cause}." if is_of_system else str(as_fieldcam_error(cause)))
 
     def _fatal_error(self) -> None:
         """Exit without printing a traceback. `raise_if_crashed` passes it on to the log."""

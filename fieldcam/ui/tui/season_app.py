@@ -222,9 +222,11 @@ class SeasonApp(WalkApp):
         """Close the walk in a thread, because it may need a moment to save, and `then` go on."""
 
         def close() -> None:
-            if self.walk is not None:
-                self.walk.close()
-            self.call_later(go_on)
+            try:
+                if self.walk is not None:
+                    self.walk.close()
+            finally:  # The app outlives a worker's error, and must not stay on a closed walk.
+                self.call_later(go_on)
 
         def go_on() -> None:
             self._is_closing_walk = False

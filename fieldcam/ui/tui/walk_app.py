@@ -48,7 +48,7 @@ class WalkApp(BaseApp[None]):
         self.has_camera = True
         self.viewfinder: Viewfinder | None = None
         """None if the app has no data folder to pair a browser with."""
-        self.sync = None if data is None else SyncControl(self, data, self._announce)
+        self.sync = None if data is None else SyncControl(self, data, self.play)
         self.walk: Walk | None = None
         self.state: WalkState | None = None
         self.base_page: Page | None = None
@@ -128,6 +128,10 @@ class WalkApp(BaseApp[None]):
         for screen in self.mounted_screens:
             if not notice.is_routine or isinstance(screen, WalkScreen):
                 screen.show_notice(notice)
+
+    def report_error(self, text: str) -> None:
+        """Show a background worker's error in the message line, with a sound."""
+        self._announce(Notice(text, bad=True, tune=Tune.ERROR))
 
     def play(self, tune: Tune, words: str = "") -> None:
         """Play a tune and say some words, unless the sound is off."""

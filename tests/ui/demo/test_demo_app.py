@@ -52,8 +52,7 @@ def test_demo_shows_the_whole_job_without_a_key(
             "Your turn",
             "THIN AGAIN",
             "left a receipt on the drive",
-            "Trust this office?",
-            "The office has confirmed all of them",
+            "The demo trusts this office",
             "the whole job",
         ):
             terminal.wait_for(text, patience_s=PATIENCE_S)

@@ -9,7 +9,7 @@ from typing import NoReturn
 import pytest
 from support.recordings import WalkedDemo
 from support.tutorial import OUTPUT, TUTORIAL, regenerate_tutorial
-from support.walks.stored import list_actions
+from support.walks.stored import list_actions, raw_pair, save
 
 from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.storage.store.folder import DiskSpace
@@ -19,7 +19,7 @@ from fieldcam.types import Action, DataKind
 from fieldcam.types.fruitlet_lists import PASS_VIEWS
 from fieldcam.ui.cli import main
 from fieldcam.ui.demo import headless
-from fieldcam.ui.demo.app import DemoRun
+from fieldcam.ui.demo.app import DemoApp, DemoRun
 from fieldcam.ui.demo.block import FOLDER, VISITS, create_block
 from fieldcam.ui.demo.office import open_office
 from fieldcam.ui.demo.truth import load_truth
@@ -161,3 +161,15 @@ def test_season_is_the_finished_block_even_after_a_restart(
         run.begin(0)
         run.resume_season()
         assert run.setup.block == finished.id
+
+
+@pytest.mark.integration
+def test_second_demo_starts_with_nothing_to_sync(walked_demo: WalkedDemo, tmp_path: Path) -> None:
+    folder = copytree(walked_demo.folder, tmp_path / "demo")
+    with open_store(folder, DataKind.SIMULATED) as store, open_office(folder) as office:
+        run = DemoRun(store, tmp_path, office)
+        run.begin(0)
+        sync = DemoApp(run, False, run.start_walk, data=folder).sync
+        assert sync is not None and sync.count_unsynced(store).photos == 0
+        save(store, raw_pair(simulated=True))
+        assert sync.count_unsynced(store).photos == 1

@@ -1,16 +1,20 @@
 """The app's sync: its offer, its result, the pairing question and the top bar's count."""
 
 import asyncio
+import errno
 import threading
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from itertools import repeat
 from pathlib import Path
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from support.factories.states import AIM
 from support.screens import SMALL, AppDriver, drive
-from support.sync import Laptop, Office, give_each_folder_its_disk, images
+from support.sync import Laptop, Office, Ports, images
+from textual.widgets import Digits
 
 from fieldcam._util import system
 from fieldcam.storage.sync.push import PushProgress
@@ -18,7 +22,8 @@ from fieldcam.storage.sync.state import read_trusted_offices
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.sync import PairingDialog
 from fieldcam.ui.tui.screens.sync_control import SyncEnded
-from fieldcam.workflows.syncing import DRIVE_FOLDER, SyncResult, ingest_at_office
+from fieldcam.ui.views.band import Tune
+from fieldcam.workflows.syncing import DRIVE_FOLDER, SyncResult, ingest_at_office, sync_to_remote
 
 pytestmark = pytest.mark.integration
 
@@ -37,13 +42,39 @@ def laptop(tmp_path: Path) -> Laptop:
     return laptop
 
 
-@pytest.fixture(autouse=True)
-def stick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    give_each_folder_its_disk(monkeypatch)
-    root = tmp_path / "STICK"
-    root.mkdir()
-    monkeypatch.setattr(system, "list_media_drives", lambda: [root])
-    return root / DRIVE_FOLDER
+@pytest.fixture
+def ports(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ports:
+    return Ports(tmp_path / "media", monkeypatch)
+
+
+@pytest.fixture
+def stick(ports: Ports, laptop: Laptop) -> Path:
+    """The folder of a drive that the laptop has used, and that lacks its last two photos."""
+    laptop.send(folder := ports.plug_in("STICK") / DRIVE_FOLDER)
+    laptop.walk(21, 22)
+    return folder
+
+
+@pytest.fixture
+def gate(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
+    """The event for which each sync of the app waits."""
+    opened = threading.Event()
+
+    def wait_and_sync(*arguments: Any, **options: Any) -> SyncResult:  # noqa: ANN401
+        opened.wait()
+        return sync_to_remote(*arguments, **options)
+
+    monkeypatch.setattr("fieldcam.ui.tui.screens.sync_control.sync_to_remote", wait_and_sync)
+    return opened
+
+
+@pytest.fixture
+def office(laptop: Laptop, stick: Path, tmp_path: Path) -> Office:
+    """An office that has left a receipt, and that the laptop does not know."""
+    office = Office(tmp_path / "office")
+    laptop.send(stick)
+    ingest_at_office(office.path, str(stick), lambda question: laptop.fingerprint in question)
+    return office
 
 
 def use(laptop: Laptop, script: Callable[[AppDriver], Awaitable[None]]) -> None:
@@ -65,7 +96,11 @@ async def wait_for_end(driven: AppDriver) -> SyncResult | None:
     return result
 
 
-def test_s_syncs_to_the_drive_and_clears_the_count(laptop: Laptop, stick: Path) -> None:
+def test_s_syncs_to_the_known_drive_and_clears_the_count(
+    laptop: Laptop, stick: Path, ports: Ports
+) -> None:
+    card = ports.plug_in("EOS_DIGITAL")
+
     async def script(driven: AppDriver) -> None:
         assert "2 photos" in driven.read("TopBar")
         await driven.press("o")
@@ -74,17 +109,78 @@ def test_s_syncs_to_the_drive_and_clears_the_count(laptop: Laptop, stick: Path) 
         assert "STICK" in driven.read(".box")
         await driven.press("enter")
         await wait_for_end(driven)
+        assert driven.title == "Route" and "Safe to unplug" in driven.read("TopBar")
+        await driven.press("s")
         assert laptop.fingerprint in driven.read(".box")
         await driven.press("escape")
-        assert "photos" not in driven.read("TopBar")
+        assert not driven.app.sync_label
 
     use(laptop, script)
-    assert images(stick) == images(laptop.path)
+    assert images(stick) == images(laptop.path) and not list(card.iterdir())
 
 
+def test_new_drive_needs_a_yes(laptop: Laptop, ports: Ports) -> None:
+    root = ports.plug_in("[b]CARD[row=3 x]")
+
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s")
+        assert root.name in driven.read(".box")
+        await driven.press("enter", "enter")
+        assert root.name in driven.read(".box")
+        await driven.press("escape")
+        assert not list(root.iterdir())
+        await driven.press("s", "enter", "y")
+        await wait_for_end(driven)
+
+    use(laptop, script)
+    assert images(root / DRIVE_FOLDER) == images(laptop.path)
+
+
+def test_other_drive_at_a_known_path_is_new(laptop: Laptop, stick: Path, ports: Ports) -> None:
+    ports.unplug(stick.parent)
+    root = ports.plug_in("STICK")
+
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s")
+        assert "STICK (new)" in driven.read(".box") and DRIVE_FOLDER not in driven.read(".box")
+        await driven.press("enter")
+
+    use(laptop, script)
+    assert not list(root.iterdir())
+
+
+def test_read_only_drive_is_named(
+    laptop: Laptop, stick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(system, "is_writable", lambda path: path != stick)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s")
+        assert "The drive STICK is read-only" in driven.read(".box")
+
+    use(laptop, script)
+
+
+def test_no_error_of_a_worker_ends_the_app(laptop: Laptop, monkeypatch: pytest.MonkeyPatch) -> None:
+    fail = Mock(side_effect=OSError(errno.EIO, "Input/output error"))
+    monkeypatch.setattr(system, "list_media_drives", fail)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s")
+        assert "Input/output error" in driven.read(".box")
+        await driven.press("escape")
+        driven.app.run_worker(lambda: fail(), thread=True)
+        await wait_for(driven, lambda: "Input/output error" in driven.read("#message"))
+        await driven.press("o")
+        assert driven.title == "Route"
+
+    use(laptop, script)
+
+
+@pytest.mark.usefixtures("ports")
 def test_any_folder_can_be_typed(laptop: Laptop, tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.press("s", "down", "enter")
+        await driven.press("s", "enter")
         await driven.type("ftp://office")
         assert driven.read("#wrong")
         await driven.type(str(tmp_path / "other"))
@@ -95,27 +191,74 @@ def test_any_folder_can_be_typed(laptop: Laptop, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("key", "is_trusted"), [("y", True), ("enter", False), ("escape", False)])
-def test_a_receipt_counts_in_the_sync_that_pairs(
-    laptop: Laptop, stick: Path, tmp_path: Path, key: str, is_trusted: bool
+def test_a_receipt_counts_once_its_office_is_trusted(
+    laptop: Laptop, office: Office, key: str, is_trusted: bool
 ) -> None:
-    office = Office(tmp_path / "office")
-    laptop.send(stick)
-    ingest_at_office(office.path, str(stick), lambda question: laptop.fingerprint in question)
-
     async def script(driven: AppDriver) -> None:
         await driven.press("s", "enter")
-        await wait_for(driven, lambda: isinstance(driven.app.screen, PairingDialog))
+        await wait_for_end(driven)
+        await driven.press("s", "enter")
+        assert isinstance(driven.app.screen, PairingDialog)
         assert office.fingerprint in driven.read(".box")
         await driven.press(key)
-        result = await wait_for_end(driven)
-        assert result is not None and result.is_confirmed == is_trusted
+        if is_trusted:
+            await wait_for_end(driven)
+        assert "question" not in driven.read("TopBar")
 
     use(laptop, script)
+    assert laptop.get_sync_status().confirmed == 4 * is_trusted
     assert bool(read_trusted_offices(laptop.path)) == is_trusted
 
 
+def test_office_can_be_trusted_after_unplugging(
+    laptop: Laptop, office: Office, stick: Path, ports: Ports
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s", "enter")
+        await wait_for_end(driven)
+        ports.unplug(stick.parent)
+        await driven.press("s", "enter", "y")
+        assert await wait_for_end(driven) is not None
+
+    use(laptop, script)
+    assert read_trusted_offices(laptop.path) == {office.fingerprint}
+    assert not stick.exists()
+
+
+@pytest.mark.usefixtures("office")
+def test_y_that_was_meant_for_quitting_trusts_no_office(
+    laptop: Laptop, gate: threading.Event
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s", "enter", "q")
+        gate.set()
+        await wait_for_end(driven)
+        assert "Quit?" in driven.read(".box") and "press S" in driven.app.sync_label
+        await driven.pilot.press("y")
+        assert driven.app.return_code == 0
+
+    use(laptop, script)
+    assert not read_trusted_offices(laptop.path)
+
+
+@pytest.mark.usefixtures("office")
+def test_a_size_that_is_typed_during_a_sync_stays_whole(
+    laptop: Laptop, gate: threading.Event
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.press("m", "s", "enter", "1")
+        gate.set()
+        await wait_for_end(driven)
+        await driven.press("6", "full_stop", "4")
+        assert driven.app.screen.query_one(Digits).value == "16.4"
+
+    use(laptop, script)
+
+
+@pytest.mark.usefixtures("stick")
 @pytest.mark.parametrize("error", [OSError("unplugged"), KeyError("bug")])
-def test_a_failed_sync_can_be_repeated(
+def test_a_failed_sync_waits_in_the_top_bar_and_can_be_repeated(
     laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
@@ -125,7 +268,10 @@ def test_a_failed_sync_can_be_repeated(
             patch.setattr("fieldcam.workflows.syncing.push_folder", Mock(side_effect=error))
             await driven.press("s", "enter")
             assert await wait_for_end(driven) is None
-        assert driven.read(".-bad")
+        await driven.press("o")
+        assert "failed" in driven.read("TopBar") and Tune.ERROR in driven.sound.played
+        await driven.press("s")
+        assert "The sync failed" in driven.read(".box .-bad")
         await driven.press("escape")
         assert "2 photos" in driven.read("TopBar")
         await driven.press("s", "enter")
@@ -134,6 +280,7 @@ def test_a_failed_sync_can_be_repeated(
     use(laptop, script)
 
 
+@pytest.mark.usefixtures("stick")
 def test_a_sync_blocks_no_key_and_ends_with_the_app(
     laptop: Laptop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -150,7 +297,7 @@ def test_a_sync_blocks_no_key_and_ends_with_the_app(
     monkeypatch.setattr("fieldcam.workflows.syncing.push_folder", push_forever)
 
     async def script(driven: AppDriver) -> None:
-        await driven.press("s", "enter", "escape", "o")
+        await driven.press("s", "enter", "o")
         assert driven.title == "Route"
         await wait_for(driven, lambda: "7 of 9" in driven.read("TopBar"))
 

@@ -1,47 +1,63 @@
-"""The dialogs of a sync: its progress and result, and the pairing question."""
+"""The dialogs of a sync. Each opens only when the user asks for it."""
 
-from collections.abc import Callable
-from typing import ClassVar
+from collections.abc import Callable, Sequence
+from typing import ClassVar, NamedTuple
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.containers import Horizontal
+from textual.widgets import OptionList
 
-from fieldcam._util.text import format_count
-from fieldcam.ui.tui.dialogs.basic import InfoDialog, YesNoDialog
-from fieldcam.ui.tui.widgets.basic import PlainText, RouteProgress
+from fieldcam.ui.tui.dialogs.basic import PromptDialog, YesNoDialog
+from fieldcam.ui.tui.widgets.basic import BigButton, PlainText
 from fieldcam.ui.views.notices import Notice
 
 
-class SyncDialog(InfoDialog):
-    """The progress of a sync, and then its result. The sync goes on if this is closed."""
+class Choice(NamedTuple):
+    """A line of the sync's dialog, and what it does."""
+
+    label: str
+    action: Callable[[], object]
+
+
+class SyncDialog(PromptDialog[Choice]):
+    """The progress or the result of the last sync, and the choices for the next.
+
+    It opens before the drives have been listed, so that it gets the keys that follow S.
+    """
 
     TITLE = "Sync"
-    hint = "Press any key to go on working"
 
-    def __init__(self, target: str) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self._target = target
-        self._text = PlainText(f"Syncing to {target}")
-        self._bar = RouteProgress(1, show_percentage=False, show_eta=False)
+        self._report = PlainText(id="sync-report")
+        self._question = PlainText()
+        self._options = OptionList(markup=False)
+        self._choices: Sequence[Choice] = ()
 
     def body(self) -> ComposeResult:
-        """Yield the text and the progress bar."""
-        yield self._text
-        yield self._bar
+        """Yield the report, the question and the choices."""
+        yield from (self._report, self._question, self._options)
+        with Horizontal(classes="keys"):
+            yield BigButton("Esc  Back", action="screen.dismiss")
 
-    def show_progress(self, done: int, total: int) -> None:
-        """Show how many photos have been copied."""
-        if self.is_attached:
-            self._text.update(
-                f"Copied {done:,} of {format_count(total, 'photo')} to {self._target}"
-            )
-            self._bar.update(total=total, progress=done)
+    def show_report(self, report: Notice) -> None:
+        """Show the progress or the result of a sync, or nothing if the text is empty."""
+        self._report.update(report.text)
+        self._report.set_class(report.bad, "-bad")
+        self._report.display = bool(report.text)
 
-    def show_result(self, notice: Notice) -> None:
-        """Replace the progress with how the sync ended."""
-        self._text.update(notice.text.replace("\n", "\n\n"))
-        self._text.set_class(notice.bad, "-bad")
-        self._bar.display = False
+    def show_choices(self, question: str, choices: Sequence[Choice] = ()) -> None:
+        """Replace the question and its choices, and select the first."""
+        self._question.update(question)
+        self._choices = choices
+        self._options.set_options(choice.label for choice in choices)
+        self._options.highlighted = 0 if choices else None
+
+    def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Close the dialog with the selected choice."""
+        if event.option in self._options.options:  # The list may have been replaced meanwhile.
+            self.dismiss(self._choices[event.option_index])
 
 
 class PairingDialog(YesNoDialog):
@@ -49,17 +65,3 @@ class PairingDialog(YesNoDialog):
 
     TITLE = "Trust this office?"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "answer(False)", "No")]
-
-    def __init__(self, question: str, on_answer: Callable[[bool], None]) -> None:
-        super().__init__(question)
-        self._on_answer = on_answer
-        self._is_trusted = False
-
-    def action_answer(self, yes: bool) -> None:
-        """Close the dialog with an answer."""
-        self._is_trusted = yes
-        self.dismiss(yes)
-
-    def on_unmount(self) -> None:
-        """Report the answer. The sync waits for one even if the app closes the dialog."""
-        self._on_answer(self._is_trusted)

@@ -78,12 +78,13 @@ class FullScreen(Screen[None]):
 
     def on_mount(self) -> None:
         """Show what the other screens' top bars say about the sync."""
-        self.show_sync(cast(BaseApp[object], self.app).sync_label)
+        self.show_sync()
 
-    def show_sync(self, label: str) -> None:
-        """Show what is left to sync, or the progress of a sync, in the top bar."""
+    def show_sync(self) -> None:
+        """Show what is left to sync, or a sync's progress or result, in the top bar."""
+        app = cast(BaseApp[object], self.app)
         if (bar := self.query_one_optional(TopBar)) is not None and bar.children:
-            bar.show_sync(label)
+            bar.show_sync(app.sync_label, app.is_sync_waiting)
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""

@@ -105,9 +105,9 @@ class StartScreen(FullScreen):
         """Wrap the blocks' advice to the new width."""
         self._show_due()
 
-    def show_sync(self, label: str) -> None:
+    def show_sync(self) -> None:
         """Show what is left to sync, in the top bar and perhaps in the band."""
-        super().show_sync(label)
+        super().show_sync()
         self._show_due()
 
     @property
@@ -120,7 +120,8 @@ class StartScreen(FullScreen):
             self.load_in_background(self._sync.find_drives, self._show_steps, "drives")
 
     def _show_steps(self, drives: Sequence[Drive]) -> None:
-        remote = f"the drive {drives[0].name}" if drives else "a drive or an office"
+        usable = (f"the drive {drive.name}" for drive in drives if not drive.problem)
+        remote = next(usable, "a drive or an office")
         rows = []
         for step, text in STEP_TEXTS.items():
             description = text.format(remote=remote).ljust(STEP_TEXT_CHARS)

@@ -245,8 +245,9 @@ class TopBar(Horizontal):
             bar.update(total=len(route.stops), progress=done)
         self.query_one("#done", PlainText).update(format_progress(state))
 
-    def show_sync(self, label: str) -> None:
-        """Display what is left to sync. In a narrow window, that takes the clock's place."""
+    def show_sync(self, label: str, is_waiting: bool) -> None:
+        """Display the state of the sync. In a narrow window, that takes the clock's place."""
+        self.query_one("#sync").set_class(is_waiting, "-waiting")
         self.set_class(bool(label), "-unsynced")
         self._set("sync", label)
 
