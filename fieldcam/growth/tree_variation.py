@@ -15,7 +15,7 @@ import numpy as np
 
 from fieldcam.types import Floats
 
-ORDINARY_SD, AT_SET = 0.07, 0.4
+ORDINARY_SD, AT_SET = 0.08, 0.4
 """The prior's median standard deviation of a tree's set, in a block whose set is `AT_SET`."""
 PRIOR_LOG_SD = 0.7
 """With this spread, the prior puts 90% between a third and three times its median."""
