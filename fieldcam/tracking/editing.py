@@ -109,9 +109,11 @@ class EditableList:
             if len(both) > len({other.view for other in both}):  # One photo shows them apart.
                 return self, None
             elsewhere = (pixel for pixel in owner.pixels if pixel[0] != view.id)
-            outlined = replace(owner, pixels=(*elsewhere, *pixels), outline=outline)
+            outlined = replace(
+                owner, pixels=(*elsewhere, *pixels), outline=outline, caliper_mm=None
+            )
             rows = tuple(outlined if row is owner else row for row in checked.rows)
-            edited = self._store(replace(checked, rows=rows))
+            edited = self.store(replace(checked, rows=rows))
         else:
             edited = self._store_addition(self._add_row(checked, pixels, outline), ref)
         return edited, edited.listed.numbers.get(ref)
@@ -121,7 +123,7 @@ class EditableList:
         checked = self._snapshot()
         rows = tuple(other for other in checked.rows if other.number != row.number)
         removed = (*checked.removed, CheckedRow(row.number, self._locate(row.refs)))
-        return self._store(replace(checked, rows=rows, removed=removed))
+        return self.store(replace(checked, rows=rows, removed=removed))
 
     def match(self, row: ListedFruitlet, earlier: ListedFruitlet | None) -> Self:
         """Say which earlier fruitlet a photographed row is or, for None, that it is new.
@@ -144,7 +146,7 @@ class EditableList:
             elif other.pixels:
                 rows.append(replace(other, number=row.number, match=None))
         missing = tuple(fallen for fallen in checked.missing if fallen.number != number)
-        return self._store(replace(checked, rows=tuple(rows), missing=missing))
+        return self.store(replace(checked, rows=tuple(rows), missing=missing))
 
     def add_hidden(self, missing: ListedFruitlet | None) -> Self:
         """Say that a missing fruitlet is on the tree or, for None, that one more is."""
@@ -152,7 +154,7 @@ class EditableList:
         row = CheckedRow(self.listed.next_number, is_added=True)
         if missing is not None:
             row = replace(row, number=missing.number, earlier=self._locate(missing.earlier_refs))
-        return self._store(replace(checked, rows=(*checked.rows, row)))
+        return self.store(replace(checked, rows=(*checked.rows, row)))
 
     def confirm(self, is_at_tree: bool) -> Self:
         """Say that the rows are the cluster's and, at the tree, that the missing ones fell.
@@ -180,17 +182,17 @@ class EditableList:
         is_complete = checked.counted == present or self.scan.checked.is_bare
         confirmation = Confirmation.COMPLETE if is_complete else Confirmation.MEMBERS
         checked = replace(checked, confirmation=confirmation, missing=tuple(missing))
-        return self._store(checked, dataclasses.replace(self.scan, is_ready=True))
+        return self.store(checked, dataclasses.replace(self.scan, is_ready=True))
 
     def confirm_none(self, is_bare: bool) -> Self:
         """Say that none of the fruit in the views is the cluster's, and whether it has none."""
         checked = replace(self._snapshot(), rows=(), missing=(), is_other_cluster=False)
         confirmation = Confirmation.COMPLETE if is_bare else Confirmation.MEMBERS
-        return self._store(replace(checked, confirmation=confirmation))
+        return self.store(replace(checked, confirmation=confirmation))
 
     def reopen(self) -> Self:
         """Take back the confirmation, and any answer about which cluster this is."""
-        return self._store(replace(self._snapshot(), same_cluster=(), is_other_cluster=False))
+        return self.store(replace(self._snapshot(), same_cluster=(), is_other_cluster=False))
 
     def mark_same_cluster(self) -> Self:
         """Say that the list shows the same cluster as that of the day `listed.compared_with`."""
@@ -200,13 +202,17 @@ class EditableList:
             checked = replace(checked, confirmation=stored.confirmation, missing=stored.missing)
         if self.listed.ambiguity is Ambiguity.AFTER_BARE:
             checked = _accept(checked, self.listed.fruitlets)
-        return self._store(checked)
+        return self.store(checked)
 
     def mark_other_cluster(self) -> Self:
         """Say that the list is not of the tag's cluster, which makes its scan unknown."""
         checked = replace(self._snapshot(), missing=(), counted=None)
         rows = tuple(replace(row, is_added=False, match=None) for row in checked.rows)
-        return self._store(replace(checked, rows=rows, same_cluster=(), is_other_cluster=True))
+        return self.store(replace(checked, rows=rows, same_cluster=(), is_other_cluster=True))
+
+    def snapshot(self) -> Self:
+        """Store the list as it is shown, but unconfirmed."""
+        return self.store(self._snapshot())
 
     def _snapshot(self) -> CheckedList:
         """Return the list as it is shown, but unconfirmed."""
@@ -221,8 +227,10 @@ class EditableList:
             if row.refs:
                 before = by_refs.get(row.refs, CheckedRow(is_added=scan.is_touched))
                 rows.append(replace(before, number=row.number, pixels=self._locate(row.refs)))
-            elif row.presence is Presence.SEEN:
-                hidden = CheckedRow(row.number, is_added=True, earlier=earlier)
+            elif row.is_present:
+                hidden = CheckedRow(
+                    row.number, is_added=True, earlier=earlier, caliper_mm=row.diameter_mm
+                )
                 rows.append(replace(hidden, is_accepted=row.number in accepted))
             elif row.is_fall_stated and not scan.is_bare:
                 falls.append(MissingRow(row.number, Absence.STATED_FALL, earlier))
@@ -255,12 +263,12 @@ class EditableList:
             for index, row in enumerate(rows):
                 if row.number is None and row.is_added:
                     rows[index] = replace(row, number=hidden.number)
-            edited = self._store(replace(checked, rows=tuple(rows)))
+            edited = self.store(replace(checked, rows=tuple(rows)))
             if edited.listed.numbers.get(ref) == hidden.number:
                 return edited
-        return self._store(checked)
+        return self.store(checked)
 
-    def _store(self, checked: CheckedList, scan: ScanInput | None = None) -> Self:
+    def store(self, checked: CheckedList, scan: ScanInput | None = None) -> Self:
         """Give the scan, or a changed copy of it, a new list that knows all of its detections."""
         scan = (scan or self.scan).with_list(checked)
         members = {ref for row in checked.rows for ref in find_refs(scan.views, row.pixels)}

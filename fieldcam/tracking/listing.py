@@ -286,6 +286,7 @@ def _list_fruitlet(
         confidence=today.sighting.confidence,
         expected=() if had_fallen and not showing else tuple(expected),
         is_circled=today.sighting.is_circled,
+        source=(today.sighting.source or scan.source) if today.sighting.diameter_mm else None,
     )
 
 

@@ -43,7 +43,7 @@ from fieldcam.tracking.tracks import (
     combine_views,
     find_refs,
 )
-from fieldcam.types import Answer, DetectionRef, Presence, Sighting
+from fieldcam.types import Answer, DetectionRef, Presence, Sighting, SizeSource
 from fieldcam.types.checked_lists import UNTOUCHED, Absence, CheckedRow, Pixels
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
@@ -299,8 +299,12 @@ class _Statements:
     """The matches that geometry does not decide. None stands for a new fruitlet."""
     matched: set[Landmark] = field(default_factory=set)
     """Those of the `links` that a person made, and which are therefore certain."""
+    guessed: set[Landmark] = field(default_factory=set)
+    """Those of the `links` that are stored as guesses."""
     hidden: list[_ActiveTrack] = field(default_factory=list)
     absences: dict[_ActiveTrack, Absence] = field(default_factory=dict)
+    caliper_sizes_mm: dict[_ActiveTrack, float] = field(default_factory=dict)
+    """Those of the hidden fruitlets. A photographed one has its size in `rows`."""
     accepted: set[_ActiveTrack] = field(default_factory=set)
     """The fruitlets that a person accepted, although an earlier list had ruled them out."""
 
@@ -372,6 +376,7 @@ class _Tracker:
         else:
             self._add_sheet()
         self._add_unseen_rows(statements)
+        self._apply_caliper_sizes(statements)
         self._apply_absences(statements, fits)
         self.ambiguity = self._find_ambiguity(fits)
         self._check_gain(statements)
@@ -426,7 +431,7 @@ class _Tracker:
             track = None if is_new else self._find_track(row.match.number, row.match.earlier)
             if is_new or (track is not None and track not in statements.links.values()):
                 statements.links[landmark] = track
-                statements.matched.add(landmark)
+                (statements.guessed if row.match.is_guess else statements.matched).add(landmark)
         for row in self.scan.checked.rows:
             if not row.pixels:
                 track = self._find_track(row.number, row.earlier)
@@ -438,6 +443,8 @@ class _Tracker:
                     track = self._start_track(row.number)
                     track.entered_as = row.number
                 statements.hidden.append(track)
+                if row.caliper_mm is not None:
+                    statements.caliper_sizes_mm[track] = row.caliper_mm
                 if row.is_accepted:
                     statements.accepted.add(track)
         for missing in self.scan.checked.missing:
@@ -596,6 +603,7 @@ class _Tracker:
             track.membership = max(track.membership, membership[landmark])
             confidence = same_cluster * min(float(probabilities[matches[row]]), 1.0)
             confidence *= track.membership * track.estimate_sheet_confidence()
+            confidence *= GUESS_CONFIDENCE if landmark in statements.guessed else 1.0
             self._record_landmark(track, landmark, confidence, landmark in statements.matched)
         return {landmarks[column]: tracks[row] for row, column in matches.items()}, fits
 
@@ -752,6 +760,16 @@ class _Tracker:
                 lost.visits[day] = _SEEN
         for track in self.tracks:
             track.visits.setdefault(day, _NOT_SEEN)
+
+    def _apply_caliper_sizes(self, statements: _Statements) -> None:
+        """Give each row that a person measured with calipers that size instead of the camera's."""
+        by_refs = {landmark.refs: row.caliper_mm for landmark, row in statements.rows.items()}
+        for track in self.tracks:
+            today = track.visits[self.scan.day]
+            if size_mm := by_refs.get(today.refs) or statements.caliper_sizes_mm.get(track):
+                confidence = today.sighting.confidence
+                sighting = Sighting(Presence.SIZED, size_mm, confidence, source=SizeSource.CALIPERS)
+                track.visits[self.scan.day] = replace(today, sighting=sighting, answer=None)
 
     def _apply_absences(self, statements: _Statements, fits: bool) -> None:
         """Apply the stated falls. A confirmed list has no fall that it did not show."""

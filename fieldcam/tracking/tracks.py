@@ -453,7 +453,7 @@ def _collect_sightings(lists: Mapping[date, FruitletList]) -> dict[int, dict[dat
     sightings: dict[int, dict[date, Sighting]] = {}
     for day, fruitlet_list in lists.items():
         for row in fruitlet_list.fruitlets:
-            sighting = replace(row.sighting, source=fruitlet_list.source)
+            sighting = replace(row.sighting, source=row.source or fruitlet_list.source)
             sightings.setdefault(row.number, {})[day] = sighting
     last_rows = lists[max(lists)].fruitlets
     # A fruitlet that was found again may have been lost again, so the earliest come first.

@@ -101,8 +101,8 @@ class Stop:
     """Whether all of its fruitlets were measured with calipers on this visit."""
     is_to_count: bool = False
     """Whether the app chose it for a count by eye on this visit."""
-    counted: int | None = None
-    """The fruitlets that a person counted on this visit."""
+    is_counted: bool = False
+    """Whether a person counted its fruitlets on this visit, or confirmed its list at the tree."""
     is_confirmed: bool = False
     """Whether a person has confirmed its list of this visit."""
 
@@ -124,6 +124,17 @@ class WalkRoute:
     def is_complete(self) -> bool:
         """Whether every cluster is measured, bare or skipped."""
         return all(stop.state.is_settled for stop in self.stops)
+
+    @property
+    def uncounted(self) -> list[int]:
+        """The tags that the app chose for a count on this visit, and that still need one."""
+        return [
+            stop.tag_id
+            for stop in self.stops
+            if stop.is_to_count
+            and not (stop.is_counted or stop.is_calipered)
+            and stop.state not in (ScanState.SKIPPED, ScanState.BARE)
+        ]
 
     def find_stop(self, tag_id: int) -> Stop | None:
         """Return the route's entry for a tag's cluster, or None if it is not on the route."""

@@ -54,6 +54,8 @@ class Match(msgspec.Struct, frozen=True, omit_defaults=True):
     """None if the person said that the fruitlet is new."""
     earlier: Pixels = ()
     """The earlier fruitlet's detections. Without any, its number names it."""
+    is_guess: bool = False
+    """Whether the app of format 2 made it, and no person. It then gives no growth rate."""
 
 
 class CheckedRow(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -72,6 +74,8 @@ class CheckedRow(msgspec.Struct, frozen=True, omit_defaults=True):
     """None leaves the match to the tracker."""
     is_accepted: bool = False
     """Whether a person accepted it, although an earlier list had ruled it out."""
+    caliper_mm: float | None = None
+    """A size by calipers that replaces the camera's. It comes from format 2 or 3."""
 
 
 class Absence(StrEnum):

@@ -157,6 +157,8 @@ class ListedFruitlet:
     """
     is_circled: bool = False
     """As in `Sighting`."""
+    source: SizeSource | None = None
+    """The instrument that gave its size, if it has one."""
 
     @property
     def sighting(self) -> Sighting:

@@ -105,7 +105,7 @@ def read_members(
     return members
 
 
-def check_stop(orchard: Orchard, stop: Stop, day: date) -> None:
+def check_stop(orchard: Orchard, season: StoredSeason, stop: Stop, day: date) -> None:
     """Check what the route shows for a cluster whose photos have all been analyzed."""
     tag_id = stop.tag_id
     expected = orchard.get_expected(tag_id, day)
@@ -119,7 +119,9 @@ def check_stop(orchard: Orchard, stop: Stop, day: date) -> None:
     elif expected is not Expected.TO_DO and stop.state.is_due:
         _record_ambiguity(orchard, tag_id, day, f"3: {problem}")
     if (counted := orchard.counted.get((tag_id, day))) is not None:
-        assert stop.counted == counted, f"5: tag {tag_id} on {day} lost its count"
+        assert season.get_scan(tag_id, day).count == counted, (
+            f"5: tag {tag_id} on {day} lost its count"
+        )
 
 
 def _record_ambiguity(orchard: Orchard, tag_id: int, day: date, problem: str) -> None:
@@ -152,7 +154,7 @@ def check_folder(orchard: Orchard, store: Store) -> Table:
         shown = VisitReader(store, visit.ids[0]).now
         assert {stop.tag_id for stop in shown.route.stops} == set(orchard.clusters), "2: the route"
         for stop in shown.route.stops:
-            check_stop(orchard, stop, day)
+            check_stop(orchard, season, stop, day)
             place = f"tag {stop.tag_id} on {day}"
             rows = table.get((stop.tag_id, day), [])
             if stop.state.is_due or stop.state == "skipped":

@@ -785,7 +785,7 @@ class WalkingCrew(Crew):
         self.walk.deliver_results()
         stop = self.walk.state.route.find_stop(tag_id)
         assert stop is not None
-        check_stop(self.orchard, stop, self.day)
+        check_stop(self.orchard, self.load_season(), stop, self.day)
 
     def _give_at(self, tag_id: int, command: Command) -> None:
         self.tell(tag_id, command.__name__)

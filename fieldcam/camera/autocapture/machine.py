@@ -705,7 +705,7 @@ class CaptureMachine:
         stop = self._walk.route.find_stop(tag_id)
         state = self._walk.route.get_state(tag_id)
         # A cluster that was bare on an earlier day needs no scan, but may have one.
-        is_stated_today = stop is None or stop.counted is not None or stop.is_confirmed
+        is_stated_today = stop is None or stop.is_counted or stop.is_confirmed
         may_have_fruit = state is ScanState.BARE and not is_stated_today
         if not (state.is_due or may_have_fruit) or tag_id in self._walk.analyzing:
             return False

@@ -5,13 +5,10 @@ from datetime import date
 from fieldcam._util.text import format_count
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Scan
-from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import ScanState, cluster_name
-from fieldcam.types.checked_lists import Confirmation
+from fieldcam.types import cluster_name
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 
 MAX_USUAL_DIFFERENCE = 3
@@ -60,34 +57,6 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     return CommandOutcome(
         f"{name}: counted {counted}, but {listed.present} listed. Repair the list."
     )
-
-
-def is_counted(scan: Scan) -> bool:
-    """Return whether a person typed a scan's count, or confirmed its list at the tree."""
-    return scan.count is not None or scan.checked.confirmation is Confirmation.COMPLETE
-
-
-def load_count(season: StoredSeason, scan: Scan) -> int | None:
-    """Return the number of fruitlets that a person found on the tree, or None if nobody counted."""
-    if not is_counted(scan):
-        return None
-    state = season.load_state(scan.tag_id, scan.day)
-    if scan.count is None:
-        return season.load_list(scan.tag_id, scan.day).present if state.is_known else None
-    # Fruit that was seen after a count of 0 shows that the count was a mistake.
-    return scan.count if scan.count or state is ScanState.BARE else None
-
-
-def list_uncounted(state: WalkState) -> list[int]:
-    """Return the tags that the app chose for a count on this visit, and that still need one."""
-    return [
-        stop.tag_id
-        for stop in state.route.stops
-        if stop.is_to_count
-        and stop.counted is None
-        and not (stop.is_calipered or stop.state in (ScanState.SKIPPED, ScanState.BARE))
-        and not is_counted(state.season.get_scan(stop.tag_id, state.day))
-    ]
 
 
 def _is_list_complete(scan: Scan, listed: FruitletList) -> bool:

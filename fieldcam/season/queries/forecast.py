@@ -17,14 +17,13 @@ from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
-from fieldcam.season.commands.counts import load_count
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import ClusterLists, select_scans
 from fieldcam.storage.journal.season import Scan
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import BlockRecord, ClusterCount, EntryId, SprayRecord
+from fieldcam.types import BlockRecord, ClusterCount, EntryId, ScanState, SprayRecord
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList
 from fieldcam.types.videos import PHONE_NOTICE
 
@@ -66,7 +65,7 @@ def forecast_block(
     today = None if season.is_simulated else date.today()
     tree_settings = list(map(season.get_settings, season.trees)) or [season.get_settings()]
     plan = CropPlan.from_trees(tree_settings, season.get_settings())
-    if season.sprays:
+    if season.sprays or season.is_unsprayed:
         sprays = (*season.sprays, *(sprays or ()))
     faults = tuple(_find_record_faults(season))
     report = compute_growth_report(record, between, plan, sprays, today, assumptions, faults)
@@ -185,9 +184,20 @@ def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount
     for day, visit in season.visits.items():
         chosen = season.choose_clusters_to_count(day)
         for scan in visit.scans:
-            if (count := load_count(season, scan)) is not None:
+            if (count := _load_count(season, scan)) is not None:
                 counts[scan.tag_id, day] = ClusterCount(count, is_chosen=scan.tag_id in chosen)
     return counts
+
+
+def _load_count(season: StoredSeason, scan: Scan) -> int | None:
+    """Return the number of fruitlets that a person found on the tree, or None if nobody counted."""
+    if not scan.is_counted:
+        return None
+    state = season.load_state(scan.tag_id, scan.day)
+    if scan.count is None:
+        return season.load_list(scan.tag_id, scan.day).present if state.is_known else None
+    # Fruit that was seen after a count of 0 shows that the count was a mistake.
+    return scan.count if scan.count or state is ScanState.BARE else None
 
 
 def check_records(

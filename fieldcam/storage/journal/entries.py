@@ -24,6 +24,7 @@ from fieldcam.storage.journal.events import (
     check_year,
     list_kinds,
 )
+from fieldcam.storage.journal.old_formats.decoding import OLD_KINDS, convert_events
 from fieldcam.types import EntryId
 from fieldcam.types.checked_lists import Id
 from fieldcam.types.serialization import dump_json, unpack_array
@@ -32,8 +33,14 @@ EventT = TypeVar("EventT", bound=Event, covariant=True)
 
 IMPORT_OPERATOR, REPROCESS_OPERATOR = "import", "reprocess"
 """The operator names that `import` and `reprocess` record."""
+FORMAT = 5
+"""The format of what this version stores. `old_formats` reads the earlier ones."""
 _KINDS = {kind.__name__: kind for kind in list_kinds()}
-_EVENT_DECODER = msgspec.json.Decoder(reduce(operator.or_, _KINDS.values()), dec_hook=unpack_array)
+_KINDS_BY_AGE = {False: _KINDS, True: _KINDS | {kind.__name__: kind for kind in OLD_KINDS}}
+_DECODERS = {
+    is_old: msgspec.json.Decoder(reduce(operator.or_, kinds.values()), dec_hook=unpack_array)
+    for is_old, kinds in _KINDS_BY_AGE.items()
+}
 
 
 class InvalidEntryError(ValueError):
@@ -80,6 +87,13 @@ class Header(msgspec.Struct, frozen=True, eq=False, omit_defaults=True, kw_only=
     """The block whose season the entry is part of, or None if it is about the folder."""
     operator: Line = ""
     reason: Text = ""
+    format: int | None = None
+    """None before format 5."""
+
+    @property
+    def is_old(self) -> bool:
+        """Whether the entry is of an earlier format."""
+        return self.format is None
 
 
 class _Encoded(Header, frozen=True, kw_only=True):
@@ -154,7 +168,7 @@ class _Kind(msgspec.Struct):
 
 def encode_entry(header: Header, events: Sequence[Event]) -> bytes:
     """Serialize an entry as one line of JSON, raising ValueError if a number is not finite."""
-    return dump_json(msgspec.to_builtins(header) | {"events": events})
+    return dump_json(msgspec.to_builtins(header) | {"format": FORMAT, "events": events})
 
 
 def compute_entry_id(content: bytes) -> EntryId:
@@ -170,21 +184,23 @@ def decode_entry(content: bytes) -> Entry:
     """
     try:
         encoded = msgspec.json.decode(content, type=_Encoded)
-        decoded = [_decode_event(raw_event) for raw_event in encoded.events]
+        decoded = [_decode_event(raw, encoded.is_old) for raw in encoded.events]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InvalidEntryError(str(error)) from error
-    events = tuple(event for event in decoded if event is not None)
+    entry_id = compute_entry_id(content)
+    known = tuple(event for event in decoded if event is not None)
+    events = convert_events(known, entry_id, encoded.block) if encoded.is_old else known
     values = msgspec.structs.asdict(encoded)
-    values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(events))
+    values.update(id=entry_id, events=events, unknown=len(decoded) - len(known))
     return Entry(**values)
 
 
-def _decode_event(content: msgspec.Raw) -> Event | None:
+def _decode_event(content: msgspec.Raw, is_old: bool) -> Event | None:
     """Parse and validate an event, or return None if only a later version knows its kind."""
     try:
-        event: Event = _EVENT_DECODER.decode(content)
+        event: Event = _DECODERS[is_old].decode(content)
     except msgspec.ValidationError:
-        if msgspec.json.decode(content, type=_Kind).kind in _KINDS:
+        if msgspec.json.decode(content, type=_Kind).kind in _KINDS_BY_AGE[is_old]:
             raise
         return None
     return event

@@ -136,7 +136,7 @@ class DeviceAdded(Event, frozen=True):
 
     host: Text
     software_version: Line = ""
-    """Empty in a log from before version 0.11.0, which is how `recover` recognizes one."""
+    """Empty before format 4."""
 
 
 class DeviceNamed(Event, frozen=True):
@@ -360,6 +360,12 @@ class Sprayed(BlockEvent, frozen=True):
     def fact(self) -> str:
         """One name per product and day, so that a later record corrects or removes the spray."""
         return f"{self.product.strip().lower()} on {self.day}"
+
+
+class Unsprayed(BlockEvent, frozen=True):
+    """A person said that the block has had no thinner. Any `Sprayed` event outranks it."""
+
+    undo = UndoScope.SETUP, "the answer about sprays"
 
 
 class VisitStarted(BlockEvent, frozen=True):
@@ -784,8 +790,8 @@ def _check_name(name: str) -> None:
 
 
 def list_kinds(base: type[Event] = Event) -> list[type[Event]]:
-    """Return the event classes under `base` that have no subclasses. Only those are stored."""
-    subclasses = base.__subclasses__()
+    """Return this module's event classes under `base` that have no subclasses, and are stored."""
+    subclasses = [kind for kind in base.__subclasses__() if kind.__module__ == __name__]
     if not subclasses:
         return [base]
     return [kind for subclass in subclasses for kind in list_kinds(subclass)]

@@ -26,6 +26,7 @@ from fieldcam._util.text import normalize_name
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Statement
 from fieldcam.storage.journal.events import Event
+from fieldcam.storage.journal.old_formats.folding import complete_kept_pass, drop_restarted
 from fieldcam.storage.journal.season import (
     Block,
     Capture,
@@ -115,6 +116,7 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         settings=settings,
         tag_sizes=tag_sizes,
         sprays=_fold_sprays(setup),
+        is_unsprayed=setup.last(events.Unsprayed) is not None,
         visits=visits,
         days=days,
         captures=captures,
@@ -229,6 +231,7 @@ def _fold_captures(
 @lru_cache(maxsize=CACHED_CAPTURES)
 def _fold_capture(statements: Statements, day: date) -> Capture:
     """Build a capture from the statements about it, given the `day` of its visit."""
+    statements = complete_kept_pass(statements)
     facts = _resolve_statements.__wrapped__(statements)  # This function's own cache is enough.
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
@@ -436,7 +439,7 @@ def _fold_scan(
         if stored.event.checked.rows
     ]
     current = []
-    for statement in statements:
+    for statement in drop_restarted(statements):
         event = statement.event
         if _is_zero_count(event) and any(
             statement.entry.is_concurrent(stored.entry) for stored in lists

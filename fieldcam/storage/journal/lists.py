@@ -11,6 +11,7 @@ from datetime import date
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.attempts import Attempt, choose_attempt
+from fieldcam.storage.journal.old_formats import replay
 from fieldcam.storage.journal.season import (
     Capture,
     Cluster,
@@ -121,6 +122,9 @@ def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanIn
         tracking = track_fruitlets([*inputs, _build_input(attempt, views)])
         return tracking.outcomes.get(attempt.scan.day) is ScanOutcome.MEASURED
 
+    def follow(pixels: Pixels) -> Pixels:
+        return _follow_pixels(pixels, cluster, views, inputs)
+
     for scan in select_scans(cluster):
         attempt = choose_attempt(scan, views, is_measured)
         is_replaced = scan.has_own_sheet and not (attempt.checked.is_bare or is_measured(attempt))
@@ -128,6 +132,7 @@ def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanIn
             inputs.append(_build_sheet(scan, cluster, views, inputs))
         else:
             inputs.append(_build_input(attempt, views))
+        inputs[-1] = replay.restore_scan(scan, cluster, inputs, follow)
     return inputs
 
 
@@ -149,6 +154,7 @@ def list_needed_captures(cluster: Cluster) -> list[Capture]:
         needed += scan.views
         for entry in scan.entries.values():
             pixels += entry.earlier
+        pixels += replay.list_named_pixels(scan, cluster)
     for captures in _iter_named_passes(cluster, pixels):
         needed += captures
     return list(dict.fromkeys(needed))

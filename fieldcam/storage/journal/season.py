@@ -468,7 +468,11 @@ class Scan:
     @cached_property
     def entries(self) -> dict[int, events.CaliperEntry]:
         """The lines of its caliper sheet by number."""
-        return {entry.number: entry for entry in self.facts.all(events.CaliperEntry)}
+        return {
+            entry.number: entry
+            for entry in self.facts.all(events.CaliperEntry)
+            if isinstance(entry, events.Calipered | events.Missing)
+        }
 
     @property
     def is_analyzing(self) -> bool:
@@ -517,6 +521,11 @@ class Scan:
         """The latest count of its fruitlets by eye, or None if nobody has counted them."""
         counted = self.facts.last(events.Counted)
         return None if counted is None else counted.fruitlets
+
+    @property
+    def is_counted(self) -> bool:
+        """Whether a person typed its count, or confirmed its list at the tree."""
+        return self.count is not None or self.checked.confirmation is Confirmation.COMPLETE
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -666,6 +675,8 @@ class Season:
     tag_sizes: tuple[StatedTagSize, ...]
     """Oldest first, without those that only repeat the one before."""
     sprays: tuple[SprayRecord, ...]
+    is_unsprayed: bool
+    """Whether a person said that there was no spray, other than any that were entered since."""
     visits: Mapping[date, Visit]
     """In date order."""
     days: Mapping[EntryId, date]

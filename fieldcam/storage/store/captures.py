@@ -1,14 +1,18 @@
 """The files of a capture: its images as the camera delivered them, and its results."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
 
+import msgspec
+
 from fieldcam.errors import CorruptResultError, ImageReadError, InvalidResultError, StorageError
 from fieldcam.storage.formats.images_raw import decode_raw, encode_raw, raw_suffix
 from fieldcam.storage.journal.events import StoredFile
+from fieldcam.storage.journal.old_formats.format2_passes import convert_old_pass
 from fieldcam.storage.store.folder import DataFolder, Objects
 from fieldcam.types import (
     AnalysisResult,
@@ -144,18 +148,33 @@ def read_result(path: Path, pass_view: int | None = None) -> AnalysisResult:
     return views[pass_view or 0]
 
 
-def read_pass_part(path: Path, pass_view: int | None, tag_size_mm: float) -> FittedView:
+def read_pass_part(
+    path: Path, pass_view: int | None, of_pass: tuple[Path, ...], tag_size_mm: float
+) -> FittedView:
     """Load a phone's view as a part of its pass, or raise as `read_result` does.
 
     Args:
         path: Its result file.
         pass_view: As in `Analyzed`.
+        of_pass: The result files of all of the pass's views, which differ only in format 2.
         tag_size_mm: The true size of the tag.
     """
     read_result(path, pass_view)
-    if (whole := read_result_file(path).whole_pass) is None:
-        raise CorruptResultError(f"The result {path.stem[:8]} lacks its loop.", REPAIR_HINT)
-    return FittedView(_scale_pass(whole, tag_size_mm), pass_view or 0)
+    whole = read_result_file(path).whole_pass
+    part = FittedView(whole, pass_view or 0) if whole else _join_views(of_pass)[path]
+    return FittedView(_scale_pass(part.whole, tag_size_mm), part.view)
+
+
+@lru_cache(maxsize=CACHED_RESULTS)
+def _join_views(paths: tuple[Path, ...]) -> dict[Path, FittedView]:
+    results = {}
+    for path in paths:
+        with suppress(CorruptResultError):  # That view is reported when it is asked for.
+            results[path] = read_result_file(path)
+    try:
+        return convert_old_pass({k: one for k, one in results.items() if one.whole_pass is None})
+    except msgspec.DecodeError as error:
+        raise CorruptResultError("The fit of a loop cannot be read.", REPAIR_HINT) from error
 
 
 _scale_pass = lru_cache(maxsize=CACHED_RESULTS)(PassResult.correct_tag_size)

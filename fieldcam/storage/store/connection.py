@@ -28,8 +28,10 @@ from fieldcam.errors import (
 
 APPLICATION_ID = 0x66636D31
 """`fcm1` in ASCII: marks a file as fieldcam's."""
-SCHEMA_VERSION = 14
+SCHEMA_VERSION = 15
 """SQLite's `user_version`."""
+FIRST_JOURNAL_VERSION = 13
+"""The journal's tables have been the same since this one, which is that of format 2."""
 _LOG_HEADER_BYTES = 32
 BUSY_TIMEOUT_S = 30.0
 """How long a writer waits for other writers."""
@@ -166,7 +168,7 @@ def get_database_path(database: Database) -> Path:
 
 
 def _check_version(connection: sqlite3.Connection, path: Path) -> None:
-    """Raise StorageError unless a database is empty or of this version."""
+    """Raise StorageError unless a database is empty or of a format that this version reads."""
     sql = "SELECT *, (SELECT count(*) FROM sqlite_schema)"
     sql += " FROM pragma_application_id, pragma_user_version"
     owner, version, tables = connection.execute(sql).fetchone()
@@ -174,22 +176,18 @@ def _check_version(connection: sqlite3.Connection, path: Path) -> None:
         raise StorageError(
             f"{path} is not a fieldcam database.", "Choose another folder with --data."
         )
-    if version > SCHEMA_VERSION:
-        raise make_version_error(path.parent, None)
-    if version and version != SCHEMA_VERSION:
-        raise make_version_error(path.parent, "0.10.0" if version == 13 else "0.4.0")
+    if version and not FIRST_JOURNAL_VERSION <= version <= SCHEMA_VERSION:
+        raise make_version_error(path.parent, is_newer=version > SCHEMA_VERSION)
 
 
-def make_version_error(place: Path | str, reader: str | None) -> DatabaseVersionError:
-    """Return the error for a data folder, backup or inbox of another version.
-
-    `reader` is the last version that reads it, or None if it is of a newer version.
-    """
-    if reader is None:
-        message = f"{place} was written by a newer version of fieldcam."
-        return DatabaseVersionError(message, "Update fieldcam on this machine.")
+def make_version_error(place: Path | str, *, is_newer: bool) -> DatabaseVersionError:
+    """Return the error for a data folder, backup or inbox of a newer format, or of format 1."""
+    if is_newer:
+        return DatabaseVersionError(
+            f"{place} was written by a newer version of fieldcam, so update fieldcam here."
+        )
     return DatabaseVersionError(
-        f"{place} has an old format, so open it with fieldcam {reader} or choose a new location."
+        f"{place} has the format of fieldcam 0.4.0, so open it with that or choose a new location."
     )
 
 

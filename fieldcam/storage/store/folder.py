@@ -26,6 +26,7 @@ from fieldcam._util.atomic import (
 )
 from fieldcam._util.paths import UserFolder, expand_user, find_existing_ancestor, get_user_folder
 from fieldcam.errors import InputError, StorageError, StorageFullError
+from fieldcam.storage.journal.entries import FORMAT
 from fieldcam.storage.store.connection import make_version_error
 from fieldcam.types import DataKind
 
@@ -38,8 +39,7 @@ MARKER_NAME = "fieldcam-data.json"
 DATABASE_NAME = "fieldcam.db"
 """The default name. The marker can specify another."""
 LOG_NAME = "journal.jsonl"
-FOLDER_FORMAT = 4
-_OLD_FORMAT_READERS = {1: "0.4.0", 2: "0.10.0", 3: "0.10.0"}
+FIRST_JOURNAL_FORMAT = 2
 SYNC_STATE_FOLDER = "sync"
 LOCK_NAME = "in-use.lock"
 NEEDED_BYTES = 64 << 20
@@ -176,7 +176,7 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
         check_ownership(path)
         _make_private(path)
         named = {} if database == DATABASE_NAME else {"database": database}
-        content = json.dumps({"schema": FOLDER_FORMAT, "kind": kind, **named}).encode() + b"\n"
+        content = json.dumps({"schema": FORMAT, "kind": kind, **named}).encode() + b"\n"
         write_durably(path / MARKER_NAME, content)
     elif found is not kind:
         raise StorageError(
@@ -184,6 +184,16 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
             "Choose another folder with --data.",
         )
     return DataFolder(path, kind)
+
+
+def mark_current_format(path: Path) -> None:
+    """Mark a data folder as this version's before writing to it, so that earlier ones refuse it.
+
+    That is the whole upgrade. Nothing else is rewritten, so an interruption loses nothing.
+    """
+    marker = _read_marker(path / MARKER_NAME)
+    if marker is not None and marker["schema"] != FORMAT:
+        write_durably(path / MARKER_NAME, json.dumps(marker | {"schema": FORMAT}).encode() + b"\n")
 
 
 def check_present(path: Path) -> None:
@@ -240,7 +250,7 @@ def is_remote(path: Path) -> bool:
 def check_not_remote(path: Path) -> None:
     """Raise StorageError for a backup or an inbox, which using it as a data folder would ruin."""
     if any(path.glob("log/*/*.jsonl")) and not is_remote(path):
-        raise make_version_error(path, "0.4.0")
+        raise make_version_error(path, is_newer=False)
     if is_remote(path):
         raise StorageError(
             f"{path} is a backup or a sync folder, not a data folder.",
@@ -312,8 +322,8 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
         raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)
     if not isinstance(version := content.get("schema"), int):
         raise StorageError(f"{marker} does not specify a format.", _RECREATE_HINT)
-    if version != FOLDER_FORMAT:
-        raise make_version_error(marker.parent, _OLD_FORMAT_READERS.get(version))
+    if not FIRST_JOURNAL_FORMAT <= version <= FORMAT:
+        raise make_version_error(marker.parent, is_newer=version > FORMAT)
     return content
 
 

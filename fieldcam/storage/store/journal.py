@@ -65,7 +65,6 @@ _SCHEMA = (
     "CREATE TABLE ingested_logs (path TEXT PRIMARY KEY) STRICT",
     "CREATE TABLE progress (name TEXT PRIMARY KEY, value ANY) STRICT",
     f"PRAGMA application_id={APPLICATION_ID}",
-    f"PRAGMA user_version={SCHEMA_VERSION}",
 )
 _ROUTINE_EVENTS = (events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved)
 """An entry that begins with one of these holds nobody's work, and is not counted as a record."""
@@ -288,10 +287,15 @@ def has_schema(database: Database) -> bool:
 
 
 def create_schema(database: Database) -> None:
-    """Create the journal's tables, unless they exist. Call this within a write transaction."""
+    """Create the journal's tables, unless they exist, and mark them as this version's.
+
+    Call this within a write transaction.
+    """
     if not has_schema(database):
         for statement in _SCHEMA:
             database.execute(statement)
+    if database.execute("PRAGMA user_version").fetchone()[0] != SCHEMA_VERSION:
+        database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
 
 
 def is_reconciled(database: Database, log: Path) -> bool:

@@ -154,7 +154,7 @@ def _prepare(connection: Connection, kind: DataKind, server: str) -> None:
         connection.execute(sql.SQL("CREATE SCHEMA {}").format(name))
     connection.execute(sql.SQL("SET LOCAL search_path TO {}").format(name))
     if _fetch_one(connection, "SELECT to_regclass('entry')") != (None,):
-        raise make_version_error(f"The mirror in {server}", "0.4.0")
+        raise make_version_error(f"The mirror in {server}", is_newer=False)
     connection.execute("CREATE TABLE IF NOT EXISTS mirrored (block_id text, stamp text, kind text)")
     for (other,) in connection.execute("SELECT kind FROM mirrored WHERE kind <> %s", [kind.value]):
         raise InputError(

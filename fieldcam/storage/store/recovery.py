@@ -32,7 +32,6 @@ from fieldcam.storage.store.connection import (
     connect_read_only,
     get_wal_index_path,
     get_wal_path,
-    make_version_error,
 )
 from fieldcam.storage.store.folder import (
     LOG_NAME,
@@ -330,7 +329,7 @@ def _infer_data_kind(path: Path) -> DataKind:
     check_not_remote(path)
     with suppress(CorruptDatabaseError, StorageFullError):
         if find_database(path).is_file():
-            connect_read_only(find_database(path)).close()  # This refuses an earlier version's.
+            connect_read_only(find_database(path)).close()  # This refuses a format that is unknown.
     if next(Objects(path).iter_paths(), None) is None and not (path / LOG_NAME).exists():
         raise StorageError(
             f"There is no data folder at {path}.", "Choose another folder with --data."
@@ -338,8 +337,6 @@ def _infer_data_kind(path: Path) -> DataKind:
     for signed in filter(None, journal.iter_log(path / LOG_NAME)):
         with suppress(InvalidEntryError):
             for event in signed.verify().events:
-                if isinstance(event, events.DeviceAdded) and not event.software_version:
-                    raise make_version_error(path, "0.10.0")
                 if isinstance(event, events.Captured):
                     return DataKind.SIMULATED if event.exposure.simulated else DataKind.FIELD
     return DataKind.FIELD

@@ -27,6 +27,7 @@ from fieldcam.storage.journal.lists import (
     list_needed_captures,
     select_scans,
 )
+from fieldcam.storage.journal.old_formats import replay
 from fieldcam.storage.journal.season import Capture, Cluster, Season
 from fieldcam.storage.store.captures import CACHED_RESULTS, read_pass_part, read_result
 from fieldcam.storage.store.connection import connect_read_only, fetch_rows
@@ -126,11 +127,14 @@ class StoredSeason(Season):
         result: Path | FittedView = path
         tag_size_mm = self.get_tag_size_mm(capture) or TAG_SIZE_MM
         if capture.taken.is_phone:
-            result = read_pass_part(path, capture.result.pass_view, tag_size_mm)
+            of_pass = (view.result for view in self.list_analyzed_with(capture))
+            paths = tuple(self.folder.objects.path(one.file.name) for one in of_pass if one)
+            result = read_pass_part(path, capture.result.pass_view, paths, tag_size_mm)
         remeasured = tuple(capture.facts.all(events.Remeasured))
         view = _load_view(capture.id, result, remeasured, capture.correction, tag_size_mm)
         if is_unaided or capture.tag_id is None:
             return view
+        view = _restore_view(view, capture)
         return _apply_list(view, self.get_scan(capture.tag_id, capture.day).checked)
 
     def locate_refs(self, refs: Iterable[DetectionRef]) -> Pixels:
@@ -233,7 +237,7 @@ class StoredSeason(Season):
                 is_calipered=scan.is_calipered,
                 is_confirmed=scan.checked.confirmation is not None,
                 is_to_count=tag_id in to_count,
-                counted=scan.count,
+                is_counted=scan.is_counted,
             )
             stops.append(stop)
         return WalkRoute(tuple(stops), self.is_planned)
@@ -312,12 +316,13 @@ def get_code_version() -> str:
     """Return a hash of the code that makes lists and tables, which changes between releases too."""
     package = Path(str(files("fieldcam")))
     paths = [package / "growth/rates.py", Path(__file__), Path(__file__).with_name("tables.py")]
-    for folder in "tracking", "storage/journal":
+    for folder in "tracking", "storage/journal", "storage/journal/old_formats":
         # Unlike a glob, this fails if the folder has moved.
         paths += sorted(path for path in (package / folder).iterdir() if path.suffix == ".py")
     return sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()
 
 
+_restore_view = lru_cache(maxsize=CACHED_RESULTS)(replay.restore_view)
 _apply_list = lru_cache(maxsize=CACHED_RESULTS)(View.with_list)
 
 

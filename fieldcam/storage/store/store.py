@@ -45,6 +45,7 @@ from fieldcam.storage.store.folder import (
     check_marker,
     check_present,
     find_database,
+    mark_current_format,
     open_data_folder,
     open_existing_folder,
 )
@@ -213,6 +214,7 @@ class Store(StoreReader):
         with ExitStack() as opened:
             self.lock = FolderLock(folder.path)
             opened.callback(self.lock.close)
+            self._with_reserve(lambda: mark_current_format(folder.path))
             # Even reading needs space, for SQLite's WAL index.
             self.database = self._with_reserve(self._connect)
             """The connection for writing, which may be used only within `transact`."""

@@ -78,7 +78,7 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
                 "diameter_mm": row.diameter_mm,
                 "sd_mm": row.sd_mm,
                 "rate_mm_per_day": row.rate_mm_per_day,
-                "measured_by": row.diameter_mm and scan_list.source.value,
+                "measured_by": row.source and row.source.value,
                 "match_confidence": row.confidence if row.before and row.refs else None,
                 "found_as": row.found_as,
                 "answer": row.answer and row.answer.value,

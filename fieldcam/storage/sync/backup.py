@@ -36,7 +36,7 @@ def back_up(store: StoreReader, target: Path) -> Iterator[tuple[int, int]]:
     """
     transport = FolderTransport(target)
     load_remote_state(store.folder.path, str(target), transport)
-    detect_data_kind(transport, str(target))  # This refuses a backup of an earlier version.
+    detect_data_kind(transport, str(target))  # This refuses a backup of format 1.
     for path in transport.list(LOG_FOLDER):
         if LogName.parse(path) and not is_intact(target / path):
             transport.quarantine(path)

@@ -20,7 +20,7 @@ from fieldcam._util.limits import LOG, open_untrusted, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import InvalidEntryError
+from fieldcam.storage.journal.entries import FORMAT, InvalidEntryError
 from fieldcam.storage.store.connection import make_version_error
 from fieldcam.storage.store.journal import Journal, VerifiedEntry
 from fieldcam.storage.store.signing import ForgedEntryError, SignedEntry
@@ -28,7 +28,8 @@ from fieldcam.storage.sync.layout import LOG_FOLDER, OLD_LOG_FOLDER, LogName, Se
 from fieldcam.storage.sync.transport import Transport
 from fieldcam.types import DataKind, EntryId
 
-LOG_FORMAT = 5
+LOG_FORMAT = FORMAT + 1
+"""Logs are numbered one higher than the formats of their entries."""
 MAX_PROBED_LOGS = 5
 MAX_HEADER_BYTES = 1000
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
@@ -91,21 +92,18 @@ def detect_data_kind(transport: Transport, target: str) -> DataKind | None:
     """Return a remote's kind of data, or None if it has no readable log.
 
     Raises:
-        DatabaseVersionError: If it has only the logs of an earlier version. The message calls it
-            `target`.
+        DatabaseVersionError: If it has only the logs of format 1. The message calls it `target`.
     """
     names = list(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
     if not names and transport.list(OLD_LOG_FOLDER):
-        raise make_version_error(target, "0.4.0")
+        raise make_version_error(target, is_newer=False)
     names.sort(key=lambda name: name.first)  # Each device's first log comes before the others.
     headers = []
     with TemporaryDirectory() as folder:
         for path in transport.get([name.path for name in names[:MAX_PROBED_LOGS]], Path(folder)):
             with suppress(InvalidLogError, InputError):
                 headers.append(_parse_header(read_untrusted(Path(folder) / path, LOG)))
-    if headers and all(header.form < LOG_FORMAT for header in headers):
-        raise make_version_error(target, "0.10.0")
-    return next((header.data for header in headers if header.form == LOG_FORMAT), None)
+    return next((header.data for header in headers), None)
 
 
 def peek_data_kind(folder: Path) -> DataKind | None:
@@ -143,10 +141,8 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
         is_complete = content.count(b"\n") >= name.last - name.first + 2
         raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
     header = _parse_header(content)
-    if header.form != LOG_FORMAT:
-        raise InvalidLogError(
-            "it was written by another version of fieldcam; update fieldcam on both machines"
-        )
+    if header.form > LOG_FORMAT:
+        raise InvalidLogError("it was written by a newer version of fieldcam; update fieldcam here")
     if header.data is not data:
         raise InvalidLogError(
             f"it is {header.data} data, which cannot be mixed with {data} data and needs another"

@@ -85,7 +85,7 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     state = load_remote_state(data, target, transport)
     listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
     if listing.keys().isdisjoint(state.log_bytes):
-        detect_data_kind(transport, target)  # This refuses a remote of an earlier version.
+        detect_data_kind(transport, target)  # This refuses a remote of format 1.
     # If two machines share a key, a pulled log may have the numbers of unsent entries.
     ambiguous = {*own[-1:], *(key for key, device in devices.items() if device.is_cloned)}
     pulled = (p for p in store.journal.list_ingested_logs() if p.split("/")[1] not in ambiguous)

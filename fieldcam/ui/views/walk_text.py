@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 from fieldcam._util.text import format_count
-from fieldcam.season.commands.counts import list_uncounted
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import Stage, WalkState
@@ -126,7 +125,7 @@ def build_end_band(state: WalkState) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
     if rest := format_unfinished(state.route):
         return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O to go there.")
-    if uncounted := list_uncounted(state):
+    if uncounted := state.route.uncounted:
         clusters = format_count(len(uncounted), "marked cluster")
         return Band(Tone.ASK, "! COUNT", f"{clusters} to count at the tree. Press O to see which.")
     sentence = "Press S to sync. The next visit is in three or more days."
@@ -238,7 +237,7 @@ def _announce_done(state: WalkState) -> Band:
         instruction = "Count the fruitlets by eye, and press #."
         speech = "count it"
     else:
-        is_all_done = _is_walk_over(state) and not list_uncounted(state)
+        is_all_done = _is_walk_over(state) and not state.route.uncounted
         headline = "✓ ALL DONE" if is_all_done else headline
         instruction = _format_next(state)
     if not listed.used:
@@ -256,7 +255,7 @@ def _is_walk_over(state: WalkState) -> bool:
 
 def is_count_due(state: WalkState) -> bool:
     """Return whether the current cluster is marked for a count by eye, and has none yet."""
-    return state.tag_id in list_uncounted(state)
+    return state.tag_id in state.route.uncounted
 
 
 def _format_next(state: WalkState) -> str:

@@ -105,6 +105,8 @@ class SetupState:
     numbers: tuple[tuple[Setting, float], ...] = ()
     """The block-wide settings."""
     sprays: tuple[SprayRecord, ...] = ()
+    is_unsprayed: bool = False
+    """As in `Season`."""
     visits: tuple[Visit, ...] = ()
     """The visits in date order."""
     clusters: int = 0
@@ -192,6 +194,7 @@ class WalkSetup:
             trees=tuple(trees),
             numbers=tuple(season.get_settings().items()),
             sprays=season.sprays,
+            is_unsprayed=season.is_unsprayed,
             visits=tuple(season.visits.values()),
             clusters=len(season.tree_of),
             planned=season.is_planned,
@@ -318,6 +321,11 @@ class WalkSetup:
         """Record a thinning spray and return a status message. `rate` is text with its unit."""
         self._store.append(events.Sprayed(self._require_block(), day, product, rate))
         return f"Recorded {product} on {day}."
+
+    def mark_unsprayed(self) -> str:
+        """Record that the block has had no thinning spray, and return a status message."""
+        self._store.append(events.Unsprayed(self._require_block()))
+        return "Recorded that there was no spray. Enter one here when you apply it."
 
     def remove_spray(self, spray: SprayRecord) -> str:
         """Revoke a spray that was recorded by mistake and return a status message."""

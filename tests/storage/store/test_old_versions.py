@@ -1,7 +1,6 @@
-"""The data folders, backups and inboxes of earlier versions are refused, and left untouched."""
+"""The data folders, backups and inboxes of format 1 or a newer format are left untouched."""
 
 import json
-import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -12,16 +11,13 @@ from support.walks.grown import grown_field
 from support.walks.stored import read_files
 
 from fieldcam._util.atomic import write_durably
-from fieldcam.errors import DatabaseVersionError, ExitCode
+from fieldcam.errors import ExitCode
 from fieldcam.storage.store.connection import APPLICATION_ID
-from fieldcam.storage.store.folder import DATABASE_NAME, LOG_NAME, MARKER_NAME, Objects
-from fieldcam.storage.store.recovery import recover
+from fieldcam.storage.store.folder import DATABASE_NAME, MARKER_NAME, Objects
 
-LOG_OF_0_10 = Path(__file__).parents[2] / "samples/logs/0.10.0.jsonl"
 REMOTE_LOG = f"00000000-0000-8000-8000-000000000000/1-9-{'a' * 64}.jsonl"
-FOLDER_FORMATS = [("0.4.0", 1, 12), ("0.10.0", 2, 13), ("0.10.0", 3, 13)]
-"""The version that reads a folder, and the formats of its marker and its database."""
-REMOTE_FORMATS = [("0.4.0", "log", 2), ("0.10.0", "journal", 3), ("0.10.0", "journal", 4)]
+FOLDER_FORMATS = [("0.4.0", 1, 12), ("newer version", 6, 16)]
+"""What the refusal says, and the formats of a folder's marker and of its database."""
 
 
 def write_old_folder(folder: Path, marker_format: int, database_format: int) -> None:
@@ -61,25 +57,10 @@ def test_old_data_folder_is_refused(
     assert err.count("fieldcam: ") == 1
 
 
-@pytest.mark.parametrize("lost", [[MARKER_NAME], [MARKER_NAME, DATABASE_NAME]])
-def test_damaged_old_data_folder_is_not_recovered(tmp_path: Path, lost: list[str]) -> None:
-    write_old_folder(tmp_path, 3, 13)
-    shutil.copy(LOG_OF_0_10, tmp_path / LOG_NAME)
-    for name in lost:
-        (tmp_path / name).unlink()
-    before = read_files(tmp_path)
-    with pytest.raises(DatabaseVersionError, match=r"0\.10\.0"):
-        recover(tmp_path)
-    assert read_files(tmp_path) == before
-
-
 @pytest.mark.parametrize("command", ["sync", "sync --pull", "backup", "office ingest", "verify"])
 @pytest.mark.parametrize("is_new", [False, True])
-@pytest.mark.parametrize("old_format", REMOTE_FORMATS)
-def test_old_remote_is_refused(
-    tmp_path: Path, capsys: Capture, command: str, is_new: bool, old_format: tuple[str, str, int]
-) -> None:
-    reader, log_folder, form = old_format
+def test_old_remote_is_refused(tmp_path: Path, capsys: Capture, command: str, is_new: bool) -> None:
+    reader, log_folder, form = "0.4.0", "log", 2
     remote, data = tmp_path / "remote", tmp_path / "data"
     header = {"form": form, "data": "field", "device": REMOTE_LOG.partition("/")[0]}
     write_durably(remote / log_folder / REMOTE_LOG, json.dumps(header).encode())
@@ -96,6 +77,6 @@ def test_old_demo_folder_is_set_aside(
 ) -> None:
     monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "data"))
     monkeypatch.setattr("fieldcam.ui.demo.headless.write_season", lambda *_: None)
-    write_old_folder(tmp_path / "data-demo-season", 3, 13)
+    write_old_folder(tmp_path / "data-demo-season", 1, 12)
     assert run(capsys, "demo", "--season", "--headless")[0] == 0
     assert [each.name for each in tmp_path.glob("data*")] == ["data-demo-season-old"]

@@ -1,5 +1,6 @@
 """A phone's pass as one stored result."""
 
+import gzip
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +21,8 @@ from fieldcam.types.pass_results import PassResult
 from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.workflows.reprocessing.backlog import list_backlog
 
+OLD = Path(__file__).parents[2] / "samples/formats/loop-of-0.6.0.jsonl.gz"
+OLD_SIZES_MM = [8.19, 8.26, 8.39, 11.19]
 TAG_ID = 8
 
 
@@ -80,3 +83,20 @@ def test_corrected_pass_follows_the_tag_size(walk: StoredWalk, whole: PassResult
     apply(visit, on(largest.number, remove, tag_id=TAG_ID))
     walk.store.append(events.SettingChanged(walk.block, Setting.TAG_SIZE_MM, 1.1 * TAG_SIZE_MM))
     assert list_sizes_mm(walk) == pytest.approx(np.multiply(sizes_mm[:3], 1.1), abs=0.006)
+
+
+def test_pass_of_0_6_0_keeps_its_sizes_and_can_be_corrected(walk: StoredWalk) -> None:
+    keys = walk.add_phone_pass(TAG_ID)
+    contents = gzip.decompress(OLD.read_bytes()).splitlines()
+    for key, content in zip(keys, contents, strict=True):
+        walk.store.save_result(key, parse_result(content), 1.0)
+    assert list_sizes_mm(walk) == pytest.approx(OLD_SIZES_MM, abs=0.005)
+    assert (
+        len({each.part.whole for each in walk.season.load_scans(TAG_ID)[0].views if each.part}) == 1
+    )
+
+    visit = OpenVisit(walk.store, walk.visit())
+    largest = max(visit.now.load_list(TAG_ID).fruitlets, key=lambda row: row.diameter_mm or 0)
+    apply(visit, on(largest.number, remove, tag_id=TAG_ID))
+    walk.store.append(events.SettingChanged(walk.block, Setting.TAG_SIZE_MM, 1.1 * TAG_SIZE_MM))
+    assert list_sizes_mm(walk) == pytest.approx(np.multiply(OLD_SIZES_MM[:3], 1.1), abs=0.006)

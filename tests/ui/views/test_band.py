@@ -115,7 +115,7 @@ def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool
     done = verdict(tmp_path, Status.ACCEPT)
     done = replace(done, route=WalkRoute(stops, is_planned), next_tag=None, has_other_visit=True)
     confirmed = replace(done, fruitlets=replace(done.fruitlets, is_confirmed=True))
-    counted_stops = tuple(replace(stop, counted=5) for stop in stops)
+    counted_stops = tuple(replace(stop, is_counted=True) for stop in stops)
     counted = replace(confirmed, route=WalkRoute(counted_stops, is_planned))
     steps = done, confirmed, counted
     assert list(map(list_requests, steps)) == [["Count them"], ["#"], ["sync"]]

@@ -201,7 +201,7 @@ class SetupDialogs:
         self._ask_number(asked, name, known, lambda text: check_load(answers.parse_positive(text)))
 
     def ask_sprays(self) -> None:
-        """Ask for a spray to add or remove."""
+        """Ask for a spray to add or remove, or whether there was none."""
         known = self.state.sprays
 
         def ask_new() -> None:
@@ -220,8 +220,17 @@ class SetupDialogs:
 
             self.app.push_screen(YesNoDialog(f"Remove {format_spray(spray)}?"), answered)
 
-        lines = [f"{format_spray(spray)}   (press Enter to remove)" for spray in known]
-        self._ask_choice("Sprays", lines, "New spray", ask_to_remove, ask_new)
+        def answer_first(index: int | None) -> None:
+            if index is not None:
+                self.submit(self.setup.mark_unsprayed) if index else ask_new()
+
+        if known or self.state.is_unsprayed:
+            lines = [f"{format_spray(spray)}   (press Enter to remove)" for spray in known]
+            self._ask_choice("Sprays", lines, "New spray", ask_to_remove, ask_new)
+        else:
+            choices = ["Yes, enter the spray", "No, there was no spray"]
+            question = "Has this block had a thinning spray this season?"
+            self.app.push_screen(ChoiceDialog(question, choices), answer_first)
 
     def ask_visit_date(self) -> None:
         """Ask for a visit and its correct date."""

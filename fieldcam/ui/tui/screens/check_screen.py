@@ -12,7 +12,6 @@ from textual.binding import Binding, BindingType
 from textual.events import Key
 
 from fieldcam._util.text import format_count
-from fieldcam.season.commands.counts import is_counted
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.checks import OpenedCheck, load_check
@@ -365,7 +364,7 @@ class CheckScreen(CheckingPage):
         if scan.count is not None:
             return f"Fruitlets ({scan.count} counted)"
         is_chosen = shown.tag_id in season.choose_clusters_to_count(shown.day)
-        if shown.listed.used and is_chosen and not is_counted(scan):
+        if shown.listed.used and is_chosen and not scan.is_counted:
             return "Fruitlets (# to count)"
         return "Fruitlets"
 

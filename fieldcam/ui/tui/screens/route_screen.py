@@ -18,7 +18,6 @@ from textual.widgets import DataTable
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.growth.visits import MIN_CLUSTERS, MIN_DAYS
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.season.commands.counts import list_uncounted
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
@@ -272,7 +271,7 @@ def _list_to_count(state: WalkState) -> frozenset[int]:
     """
     stops = state.route.stops
     if any(stop.is_to_count or (stop.state.is_due and not stop.has_photos) for stop in stops):
-        return frozenset(list_uncounted(state))
+        return frozenset(state.route.uncounted)
     return state.season.choose_clusters_to_count(state.day + timedelta(days=MIN_DAYS))
 
 

@@ -133,7 +133,7 @@ def _format_trunk(state: SetupState) -> str:
 
 def _format_sprays(state: SetupState) -> str:
     if not state.sprays:
-        return "none"
+        return "none" if state.is_unsprayed else UNKNOWN
     return f"{len(state.sprays)}, last {format_spray(state.sprays[-1])}"
 
 

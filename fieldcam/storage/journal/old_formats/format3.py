@@ -1,0 +1,198 @@
+"""The events of format 3 (version 0.10.0) that later formats lack or store differently.
+
+A caliper size could replace the camera's, and a match was an entry under a fruitlet's number. Each
+such entry names its row by the pixels of all of that row's detections.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated
+
+import msgspec
+from msgspec import Meta
+from msgspec.structs import asdict, replace
+
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.events import Event, Millimeters, UndoScope
+from fieldcam.types import EntryId
+from fieldcam.types.checked_lists import (
+    CheckedList,
+    CheckedRow,
+    Confirmation,
+    Id,
+    Number,
+    PixelRef,
+    Pixels,
+)
+
+
+class Position(msgspec.Struct, frozen=True):
+    """A GPS position."""
+
+    latitude_deg: float
+    longitude_deg: float
+    accuracy_m: float
+
+
+class Captured(events.Captured, frozen=True):
+    """A capture, with the place where it was taken."""
+
+    position: Position | None = None
+
+
+class Restarted(events.ScanEvent, frozen=True):
+    """The operator discarded all that had been stated about the scan."""
+
+    undo = UndoScope.WALK, "starting again"
+
+    def describe(self) -> str:
+        return "started again"
+
+
+class KingChosen(events.ScanEvent, frozen=True):
+    """A fruitlet is the cluster's king (central) fruit, which is now only a note."""
+
+    undo = UndoScope.FRUITLETS, "the king fruit"
+    number: Number
+
+    def describe(self) -> str:
+        return f"note: fruitlet {self.number} is the king"
+
+
+class Calipered(events.Calipered, frozen=True, kw_only=True):
+    """A size on a caliper sheet, or one that was entered for a row of the camera's list."""
+
+    pixels: Pixels | None = None
+    """The row's detections up to this visit, oldest first. Only format 3 has them."""
+    views: tuple[Id, ...] = ()
+    """The views of this visit's list."""
+    seen_at: PixelRef | None = None
+    """One of the row's detections, unless the size was entered on a sheet."""
+    is_new: bool = False
+    """Whether the row is none of the earlier visits' fruitlets."""
+    overrides: bool = False
+    """Whether it replaces the camera's size, unless it is a line of a finished sheet."""
+
+
+class Missing(events.Missing, frozen=True, kw_only=True):
+    """A fruitlet has fallen, or was not found. The first four fields are as in `Calipered`."""
+
+    pixels: Pixels | None = None
+    views: tuple[Id, ...] = ()
+    seen_at: PixelRef | None = None
+    is_new: bool = False
+    is_present: bool = False
+    """Whether it was called hidden on a picture, which only format 2 stored here."""
+
+
+class Matched(events.CaliperEntry, frozen=True, kw_only=True):
+    """A person gave a photographed fruit its number, and said which earlier one it is, if any."""
+
+    undo = UndoScope.FRUITLETS, "the match"
+    pixels: Pixels = ()
+    is_new: bool = False
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} identified by hand"
+
+
+class Added(events.CaliperEntry, frozen=True, kw_only=True):
+    """A person added a fruitlet that no view shows. With a size, it is read as `Calipered`."""
+
+    undo = UndoScope.FRUITLETS, "the added fruitlet"
+    diameter_mm: Millimeters | None = None
+    pixels: Pixels | None = None
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} added by hand"
+
+
+class AddedWithSize(Calipered, frozen=True, kw_only=True):
+    """An `Added` fruitlet that was measured with calipers."""
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} added by hand, {self.diameter_mm:.2f} mm"
+
+
+class Retracted(events.CaliperEntry, frozen=True, kw_only=True):
+    """The entry under a number was taken back, or has moved to another number."""
+
+    undo = UndoScope.FRUITLETS, "removing the fruitlet"
+
+    def describe(self) -> str:
+        return f"entry of fruitlet {self.number} removed"
+
+
+class _Confirmation(msgspec.Struct, frozen=True):
+    present: Annotated[int, Meta(ge=0)]
+    """The fruitlets on the tree, with those that only a caliper entry lists."""
+    is_complete: bool
+
+
+class _CheckedList(CheckedList, frozen=True):
+    """A list of format 3 or 4. No value of one can be taken for a value of the other."""
+
+    removed: tuple[CheckedRow | PixelRef, ...] = ()  # type: ignore[assignment]
+    unlisted: Pixels | None = None  # type: ignore[assignment]
+    confirmation: Confirmation | _Confirmation | None = None  # type: ignore[assignment]
+    highest_number: Annotated[int, Meta(ge=0, le=999)] = msgspec.field(
+        default=0, name="last_number"
+    )
+    accepted_gain: int | None = None
+
+
+class ListStored(events.ListStored, frozen=True):
+    """A list as either format stored it."""
+
+    checked: _CheckedList
+
+
+KINDS = Captured, Restarted, KingChosen, Calipered, Missing, Matched, Added, Retracted, ListStored
+"""The kinds that are stored under these names."""
+
+
+def convert_event(event: Event, entry: EntryId) -> Iterator[Event]:
+    """Yield what one of an entry's events means today."""
+    match event:
+        case Captured(position=Position() as at):
+            place = f"{at.latitude_deg:.7f}, {at.longitude_deg:.7f} (±{at.accuracy_m:.1f} m)"
+            yield event
+            yield events.PhotoNoted(entry, f"GPS position {place}")
+        case ListStored():
+            yield events.ListStored(**asdict(event) | {"checked": _convert_list(event.checked)})
+        case Added(diameter_mm=float()):
+            yield AddedWithSize(**asdict(event), is_new=not event.pixels, overrides=True)
+        case Calipered(pixels=tuple() as pixels) | Missing(pixels=tuple() as pixels):
+            yield replace(event, earlier=tuple(at for at in pixels if at[0] not in event.views))
+        case _:
+            yield event
+
+
+def _convert_list(old: _CheckedList) -> CheckedList:
+    rows = old.rows
+    if old.accepted_gain is not None:
+        rows = tuple(replace(row, is_accepted=True) for row in rows)
+    removed = [
+        row if isinstance(row, CheckedRow) else CheckedRow(None, (row,)) for row in old.removed
+    ]
+    if old.highest_number:  # A removed row keeps its number from being given out again.
+        removed.append(CheckedRow(old.highest_number))
+    changed = {
+        "rows": rows,
+        "removed": tuple(removed),
+        "unlisted": old.unlisted or (),
+        "confirmation": _convert_confirmation(old.confirmation, rows),
+    }
+    kept = {name: getattr(old, name) for name in CheckedList.__struct_fields__}
+    return CheckedList(**kept | changed)
+
+
+def _convert_confirmation(
+    old: Confirmation | _Confirmation | None, rows: Sequence[CheckedRow]
+) -> Confirmation | None:
+    if not isinstance(old, _Confirmation):
+        return old
+    # Without rows, a complete list would now say that the cluster is bare.
+    is_only_by_hand = old.present and not rows
+    return (
+        Confirmation.COMPLETE if old.is_complete and not is_only_by_hand else Confirmation.MEMBERS
+    )
