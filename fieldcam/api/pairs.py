@@ -96,7 +96,7 @@ class SizeResult:
         """The sizes that the verdict distrusts, by fruitlet ID, for finding the cause.
 
         "retake" distrusts every size, and so does "confirm" if it is about the calibration. A fruit
-        at a given point or span keeps its size if only the tag, the range or the cluster is in doubt.
+        at a given point or span keeps its size if only the tag, range or cluster is in doubt.
         """
         is_measured_well = all(reason.code in _CLUSTER_REASONS for reason in self.verdict.reasons)
         if is_measured_well and self.verdict.status is not Status.RETAKE:
