@@ -45,7 +45,7 @@ class Calendar:
     """The assumptions made while parsing."""
 
 
-_CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.? ?m\.?| (?:vor|nach)m\.)?"
+_CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.? ?m\.?| (?:vorm|nachm)\.)?"
 _OFFSET = r"(?:utc|gmt)? ?[+\u2212-]\d{1,2}(?::?\d{2})?"
 _ZONE_NAME = r"[a-z]{0,4}[tz]|utc|msk|(?:[a-z]+ ){1,4}time|[a-z]+/[a-z/ ]+"
 """A time zone such as EST, MESZ, Eastern Daylight Time or America/New_York."""

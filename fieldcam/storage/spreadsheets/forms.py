@@ -13,16 +13,18 @@ _APP_FIELD = re.compile(
 )
 """What ODK and KoboToolbox add to each submission. Its review state may matter, and is not here."""
 _ENTRY_TIME = re.compile(
-    r"\b(?:start|end|time ?stamp|(?:submi|enter|entry|creat|upload|edit|modif|complet)\w*)\b"
-    r"|^today$"
+    r"\b(?:start|end|time ?stamp|(?:submi|enter|entry|creat|upload|edit|modif|complete)\w*)\b"
+    r"|\bcompletion\b|^today$"
 )
 _OTHER_EVENT = re.compile(r"\b(?:spray|appl[iy]|bloom|petal|plant|harvest|next|previous|last)")
-_MEASURING = re.compile(r"(?:measur|visit|sampl|observ|read|survey|assess|collect|scout|siz)\w*")
+_MEASURING = re.compile(
+    r"(?:measur|visit|sampl|observe|observation|read|survey|assess|collect|scout|sized|sizing)\w*"
+)
 _DATE_WORDS = frozenset({"date", "day", "when", "on"})
 _DATE_FILLER = re.compile(
     r"of|the|this|w(?:as|ere)|did|you|actual|field|fruit\w*|taken|today|s|and|time|[dmy]{1,4}"
 )
-_ABOUT_FRUIT = re.compile(r"\b(?:diam|size|width|king|lateral|damag|thinn|treat|drop|fall)")
+_ABOUT_FRUIT = re.compile(r"\b(?:diam|size|width|king|lateral|damag|thin|treat|drop|fall)")
 """Words that make a heading about the fruit after all, as in "Wind damage"."""
 _CIRCUMSTANCE = re.compile(
     r"\b(?:temp(?:erature)?|humidity|rh|wind|weather|rainfall|precipitation|gdd|dafb"
@@ -34,7 +36,8 @@ _CIRCUMSTANCE = re.compile(
 _PERSON = re.compile(
     r"\b(?:user ?(?:name|id)?|e ?mail|observer|recorder|collector|enumerator|operator|technician"
     r"|scout|sampler|measurer|crew|team|person|worker|initials|your name|who|device)\b"
-    r"|\b(?:measur|record|collect|enter|sampl|submitt|observ|creat)ed by$|^(?:creator|editor)$"
+    r"|\b(?:measured|recorded|collected|entered|sampled|submitted|observed|created) by$"
+    r"|^(?:creator|editor)$"
 )
 _COUNT = re.compile(r"\b(?:count|(?:number|no|nr|num) of|how many|fruitlets|fruits|n)\b|#")
 

@@ -27,6 +27,7 @@ from fieldcam.storage.spreadsheets.sheets import (
     Address,
     Sheet,
     format_column,
+    parse_whole_number,
 )
 
 IGNORE = "ignore"
@@ -440,7 +441,7 @@ def _is_likely(number: float) -> bool:
 def _may_be_sizes(texts: Sequence[str], heading: str) -> bool:
     """Return whether a column could hold diameters: in mm, in another unit, or among words."""
     numbers = _parse_numbers(texts)
-    if is_count(heading) and numbers and all(text.isdigit() for text in texts):
+    if is_count(heading) and numbers and None not in map(parse_whole_number, texts):
         return False
     likely = list(filter(_is_likely, numbers))
     enough = 1 if any(number % 1 for number in likely) else MIN_SAMPLE

@@ -8,6 +8,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from fieldcam.storage.spreadsheets.sheets import parse_whole_number
+
 MAX_PERIOD = 10
 """The most rows between two stripes."""
 MIN_STRIPES = 4
@@ -124,7 +126,7 @@ class RowPatterns:
         for row, text in values.items():
             cells = self._rows.get(row, [])
             counts = {n for k in cells for n in (sizes[k.cluster, k.day], most[k.cluster])}
-            if text not in map(str, counts):
+            if parse_whole_number(text) not in counts:
                 return False
         return len(values) >= MIN_COMPUTED_ROWS
 

@@ -265,6 +265,7 @@ def test_count_of_fruitlets_matters_only_if_it_differs_from_the_sizes(
     for row in rows:
         row.append(sum(isinstance(cell, float) for cell in row))
     assert_is_clean(read(tmp_path, [[*header, heading], *rows]))
+    assert_is_clean(read(tmp_path, [[*header, heading], *([*k[:-1], f"{k[-1]}.0"] for k in rows)]))
     rows[50][-1] = 9
     assert read(tmp_path, [[*header, heading], *rows]).record.table.readings
 
