@@ -133,7 +133,7 @@ def name_by_place(
         or _is_shuffled(clusters.values())
     ):
         return list(cells), ""
-    places = {}
+    places: dict[FruitOnDay, int] = {}
     for of_cluster in clusters.values():
         # If gaps are only ever at the end, a shorter list does not say which fruitlet is missing.
         if holds_places or all(len(_list_sizes_mm(k)) in (0, len(k)) for k in of_cluster):
