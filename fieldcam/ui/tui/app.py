@@ -184,6 +184,8 @@ class FieldcamApp(SeasonApp):
 
     def intercept_key(self, key: str) -> bool:
         """Return True if the key answered a question, or was held back to ask for approval."""
+        if super().intercept_key(key):
+            return True
         if isinstance(self.screen, WalkQuestion) and self.is_button(key):
             if not isinstance(self.screen, BlockQuestion):
                 self.screen.dismiss(False)

@@ -1,9 +1,12 @@
 """The part of the app that leads from Start to a block and a visit, and begins and ends walks."""
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import date
 from functools import partial
 from pathlib import Path
+from time import monotonic
 
 from textual import work
 
@@ -14,6 +17,7 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.sound import Sound
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
 from fieldcam.ui.tui.dialogs.walk import BlockPrompt, DatePrompts
 from fieldcam.ui.tui.screens.base import FullScreen, Page
@@ -31,6 +35,8 @@ from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.setup import WalkSetup
 
 LOOKING_TASKS = (Task.ADVICE, Task.ROUTE, Task.CHECK)
+REACTION_S = 0.7
+"""A key that comes this soon after an unexpected question was meant for the screen below."""
 
 
 class SeasonApp(WalkApp):
@@ -68,6 +74,24 @@ class SeasonApp(WalkApp):
         )
         self._first_notice: Notice | None = None
         """The first message of the next walk."""
+        self._interrupted_s = -math.inf
+        """When a question last opened without a key."""
+
+    def intercept_key(self, key: str) -> bool:
+        """Refuse a key, with a sound, if the user cannot have read the question that is open."""
+        is_too_soon = monotonic() < self._interrupted_s + REACTION_S
+        if is_too_soon and isinstance(self.screen, YesNoDialog):
+            self.bell()
+            return True
+        return False
+
+    @contextmanager
+    def _interrupting(self) -> Iterator[None]:
+        """Note whether the block opens a question that the user did not ask for."""
+        before = self.screen_stack
+        yield
+        if any(screen not in before for screen in self.screen_stack):
+            self._interrupted_s = monotonic()
 
     # Choosing a block and a task.
 
@@ -249,7 +273,8 @@ class SeasonApp(WalkApp):
 
     def _ask_about_new_day(self) -> None:
         if self._date_prompts is not None:
-            self._date_prompts.ask_if_date_changed()
+            with self._interrupting():
+                self._date_prompts.ask_if_date_changed()
 
     def _open_visit(self, day: date, first_notice: Notice | None = None) -> None:
         if self._setup is None:
@@ -284,11 +309,13 @@ class SeasonApp(WalkApp):
         if isinstance(event, messages.DateApprovalRequested):
             self._ask_about_new_day()
         elif isinstance(event, messages.GrowthFound) and self._date_prompts is not None:
-            self._date_prompts.ask_about_growth(event)
+            with self._interrupting():
+                self._date_prompts.ask_about_growth(event)
         else:
             super()._handle_walk_message(event)
 
     def _show_state(self, state: WalkState) -> None:
         super()._show_state(state)
         if self.walk is not None:
-            self._block_prompt.show(state, self.walk)
+            with self._interrupting():
+                self._block_prompt.show(state, self.walk)

@@ -134,6 +134,15 @@ class CaliperScreen(RoutePage):
         event.prevent_default()
         self._redraw()
 
+    def on_screen_suspend(self) -> None:
+        """Refuse a number that a question has cut off. Its rest would join the next one."""
+        if self._typed and self in self.app.screen_stack:
+            self._typed = ""
+            self._unit = ""
+            self.show_notice(Notice("A question interrupted the size. Enter it again.", bad=True))
+            self.app.bell()
+            self._redraw()
+
     def add_to_unit(self, character: str) -> None:
         """Append a letter to the unit of the number that is being typed, if there is one."""
         if self._typed:
