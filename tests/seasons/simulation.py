@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 from support.factories.clusters import Pose
-from support.sync import Office, give_each_folder_its_disk
+from support.sync import Office
 from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
 from fieldcam.storage.journal.entries import Statement
@@ -29,6 +29,7 @@ from seasons.orchard import (
     Orchard,
     TrackerError,
 )
+from seasons.stick import Stick
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,10 +53,11 @@ def check_season(seed: int) -> SeasonResult:
     try:
         with ExitStack() as stack:
             folder = Path(stack.enter_context(TemporaryDirectory()))
-            crews = _equip(orchard, folder, stack.enter_context(pytest.MonkeyPatch.context()))
+            patch = stack.enter_context(pytest.MonkeyPatch.context())
+            crews = _equip(orchard, folder, patch)
             for crew in crews:
                 stack.callback(crew.quit)
-            return _run(orchard, crews, folder)
+            return _run(orchard, crews, folder, Stick(orchard, folder, patch))
     except Exception as error:
         error.add_note("\n".join([f"The story of seed {seed}:", *orchard.story]))
         raise
@@ -64,7 +66,6 @@ def check_season(seed: int) -> SeasonResult:
 def _equip(
     orchard: Orchard, folder: Path, patch: pytest.MonkeyPatch
 ) -> Sequence[WalkingCrew | FilmingCrew]:
-    give_each_folder_its_disk(patch)
     patch.setenv(PROVIDERS_VARIABLE, GPU)
     patch.setattr("fieldcam.workflows.walk.shutter.now", SteppingClock())
     patch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
@@ -82,10 +83,8 @@ def _equip(
 
 
 def _run(
-    orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: Path
+    orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: Path, stick: Stick
 ) -> SeasonResult:
-    inbox = folder / "inbox"
-    inbox.mkdir()
     with crews[0].laptop.opened() as store:
         block = StoredWalk(store, tags=tuple(orchard.clusters)).block
         target = orchard.target or None
@@ -95,15 +94,15 @@ def _run(
         with crew.laptop.opened() as store:
             store.append(TagAssigned(store.ensure_block(BlockCreated("South")), FOREIGN_TAG))
     for day in orchard.visits:
-        _work(orchard, crews, day, list(orchard.clusters), inbox)
+        _work(orchard, crews, day, list(orchard.clusters), stick)
         left = [tag for tag in orchard.clusters if orchard.get_expected(tag, day) is Expected.TO_DO]
         if left and orchard.happens(Behavior.NEXT_DAY, 0.7):
-            _work(orchard, crews, day + timedelta(days=1), left, inbox)
+            _work(orchard, crews, day + timedelta(days=1), left, stick)
 
     office = Office(folder / "office")
-    office.admit(*(crew.laptop for crew in crews))
-    crews[0].laptop.send(inbox)
-    office.ingest(inbox)
+    laptops = [crew.laptop for crew in crews]
+    office.admit(*laptops)
+    stick.ingest(office, laptops)
     forget_caches()
     with office.opened() as store:
         table = check_folder(orchard, store)
@@ -121,7 +120,7 @@ def _work(
     crews: Sequence[WalkingCrew | FilmingCrew],
     day: date,
     tags: list[int],
-    inbox: Path,
+    stick: Stick,
 ) -> None:
     """Let the crews share some clusters for a day, sync in the evening, and check the result."""
     crews = orchard.rng.sample(crews, len(crews))  # So they continue each other's clusters.
@@ -135,24 +134,26 @@ def _work(
     if len(crews) > 1:
         has_typo = len(tags) > 1 and orchard.happens(Behavior.TYPO, 0.8)
         mistyped = crews[1].mistype(tags[1]) if has_typo else None
-        _sync(crews, inbox)
+        _sync(crews, stick)
         if mistyped is not None:
             crews[0].enter_on_sheet(tags[1], *mistyped)
         crews[0].answer_after_sync(tags[0])
     crews[0].work_at_office()
     if len(crews) > 1:
-        _sync(crews, inbox)
+        _sync(crews, stick)
+    else:
+        stick.sync(crews[0].laptop)
     with crews[0].laptop.opened() as store:
         check_folder(orchard, store)
 
 
-def _sync(crews: Sequence[WalkingCrew | FilmingCrew], inbox: Path) -> None:
+def _sync(crews: Sequence[WalkingCrew | FilmingCrew], stick: Stick) -> None:
     for crew in crews:
-        crew.laptop.send(inbox)
+        stick.sync(crew.laptop)
     for crew in crews:
         with crew.laptop.opened() as store:
             before = store.choose_season("North")
-        crew.laptop.pull(inbox)
+        stick.pull(crew.laptop)
         with crew.laptop.opened() as store:
             after = store.choose_season("North")
         known = {entry.id for entry in before.entries}
