@@ -84,10 +84,24 @@ def _iter_folders(root: Path) -> Iterator[Path]:
 
 
 def resolve_drive(data: Path, address: str) -> str:
-    """Return the sync folder of the drive that an address names, or else the address itself."""
-    root = Path(address)
-    folders = find_sync_folders(data, root) if root.is_absolute() and os.path.ismount(root) else []
+    """Return a drive's sync folder if an address names that drive, or a missing folder on it.
+
+    Any other address is returned as it is.
+    """
+    named = Path(address)
+    if not named.is_absolute():
+        return address
+    if os.path.ismount(named):
+        root: Path | None = named
+    else:
+        root = None if os.path.lexists(named) else _find_drive(named)
+    folders = [] if root is None else find_sync_folders(data, root)
     return str(folders[0]) if folders else address
+
+
+def _find_drive(folder: Path) -> Path | None:
+    """Return the mount point of the plugged-in drive on which a folder is or would be."""
+    return max(filter(folder.is_relative_to, system.list_media_drives()), default=None)
 
 
 def find_inboxes(data: Path, address: str) -> list[Path]:
@@ -98,9 +112,8 @@ def find_inboxes(data: Path, address: str) -> list[Path]:
     named = Path(address)
     if not named.is_absolute():
         return []
-    roots = (root for root in system.list_media_drives() if named.is_relative_to(root))
     folders = [named] if is_sync_folder(named) else find_sync_folders(data, named)
-    folders += find_sync_folders(data, max(roots, default=named))
+    folders += find_sync_folders(data, _find_drive(named) or named)
     # A new office takes on the kind of data of its first inbox.
     kinds = {folder: peek_data_kind(folder) for folder in folders}
     first_kind = next(filter(None, kinds.values()), None)

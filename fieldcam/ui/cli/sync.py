@@ -80,7 +80,7 @@ def sync(
     if forget:
         _forget(data, target)
     elif target is not None and not status:
-        exchange(data, resolve_drive(data, named(target)))
+        exchange(data, named(resolve_drive(data, normalize_address(target))))
     elif not status:
         _sync_all(exchange, data)
     if target is None and not status and read_data_kind(data) is None:

@@ -41,15 +41,17 @@ def other(tmp_path: Path) -> Laptop:
     return made
 
 
+@pytest.mark.parametrize("named", ["", "another"])
 @pytest.mark.parametrize("folder", ["", "orchard", "farm/2026/north"])
 def test_second_laptop_uses_the_folder_that_the_drive_has(
-    ports: Ports, laptop: Laptop, other: Laptop, capsys: Capture, folder: str
+    ports: Ports, laptop: Laptop, other: Laptop, capsys: Capture, folder: str, named: str
 ) -> None:
     stick = ports.plug_in("STICK")
     laptop.send(stick / folder)
     (drive,) = find_drives(other.path)
     assert (drive.folder, drive.is_known) == (stick / folder, False)
-    run(capsys, "--data", other.path, "sync", stick)
+    run(capsys, "--data", other.path, "sync", stick / named)
+    assert not (stick / "another").exists()
     assert images(stick / folder) == images(laptop.path) | images(other.path)
 
 
