@@ -145,6 +145,7 @@ def _iter_pulls(drive: _Drive) -> Iterator[Pull]:
         drive.unmount()
         drive.plug_in()
         yield Pull(drive.file_system, action, len(before), len(before - drive.hash_files()))
+    assert laptop.send(inbox) == [(0, 0), (0, 0)], "mounting again made the files unverified"
     _check_pull_during_ingest(drive, laptop, office)
 
 

@@ -21,7 +21,12 @@ from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, StorageError, StorageFullError
 from fieldcam.storage.journal import events
-from fieldcam.storage.store.folder import find_database, open_data_folder, read_data_kind
+from fieldcam.storage.store.folder import (
+    check_present,
+    find_database,
+    open_data_folder,
+    read_data_kind,
+)
 from fieldcam.storage.store.signing import format_fingerprint, parse_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.storage.sync.layout import (
@@ -151,6 +156,7 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
         ),
     )
     receipts = {}
+    check_present(data)
     for device, receipt in _build_receipts(store, header, result, admitted).items():
         name = ReceiptName(key.device, device)
         receipts[name.path] = dump_receipt(name, receipt, key)

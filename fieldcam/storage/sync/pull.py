@@ -25,7 +25,7 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, RemoteError, StorageBusyError, StorageError
 from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.events import DeviceNamed, DeviceRetired
-from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects
+from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects, check_present
 from fieldcam.storage.store.journal import NeededFile
 from fieldcam.storage.store.recovery import FileFault, FileProblem
 from fieldcam.storage.store.signing import format_fingerprint
@@ -124,6 +124,7 @@ def pull_remote(store: Store, transport: Transport, admits: Admits) -> PullResul
 def _open_staging(store: Store) -> Iterator[Path]:
     """Lock and yield the staging folder, from which an interrupted transfer resumes."""
     folder = store.folder.path / STAGING_FOLDER
+    check_present(store.folder.path)
     make_folder(folder)
     lock = FolderLock(folder)
     try:
@@ -248,6 +249,7 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
     data = store.folder.path
     wanted = _select_by_size(store, transport, result)
     folders = {(data / path).parent for path in wanted}
+    check_present(data)
     result.unreadable.update(wanted)
     intact = []
     try:

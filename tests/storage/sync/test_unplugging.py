@@ -14,6 +14,7 @@ from fieldcam._util import system
 from fieldcam._util.atomic import SourceReadError, copy_durably
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.storage.journal.events import VisitNoted
+from fieldcam.storage.sync.pull import pull_remote
 from fieldcam.storage.sync.transport import FolderTransport
 
 pytestmark = pytest.mark.integration
@@ -105,4 +106,6 @@ def test_data_folder_is_not_written_again_where_its_drive_was(tmp_path: Path, fo
             walk.accept(visit, 11)
         with pytest.raises(StorageError, match="unplugged"):
             store.append(VisitNoted(visit, "Windy."))
+        with pytest.raises(StorageError, match="unplugged"):
+            pull_remote(store, FolderTransport(tmp_path / "inbox"), lambda device: True)
     assert not list(stick.iterdir())
