@@ -67,7 +67,7 @@ class Stick:
             laptop.send(offered.folder)
         if SyncFault.PULLED_AT_MESSAGE in self._faults:
             self._story.append("    and pulls the stick at once")
-            for path in filter(Path.exists, self._unflushed.values()):
+            for path in filter(Path.is_file, self._unflushed.values()):
                 os.truncate(path, 0)
         self._unflushed.clear()
         status = laptop.get_sync_status()
