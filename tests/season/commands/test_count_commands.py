@@ -16,7 +16,7 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import correct_tag
-from fieldcam.season.commands.checks import add_hidden, remove, reopen
+from fieldcam.season.commands.checks import add_hidden, confirm_list, remove, reopen
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, skip_cluster
@@ -54,6 +54,18 @@ def read_count(visit: OpenVisit) -> tuple[int, int | None] | None:
         return None
     assert record.counts[scan].is_chosen
     return record.counts[scan].fruitlets, record.unaided[scan]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("is_at_tree", "expected"), [(True, (6, 5)), (False, None)])
+def test_a_list_that_is_confirmed_at_the_tree_is_a_count(
+    visit: OpenVisit, is_at_tree: bool, expected: tuple[int, int] | None
+) -> None:
+    assert visit.now.route.uncounted == [TAG_ID]
+    apply(visit, one_more())
+    apply(visit, on_list(confirm_list, is_at_tree))
+    assert read_count(visit) == expected
+    assert visit.now.route.uncounted == ([] if is_at_tree else [TAG_ID])
 
 
 @pytest.mark.integration

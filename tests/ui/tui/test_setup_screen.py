@@ -126,6 +126,7 @@ def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Pat
         await choose(driven, Subject.TARGET)
         await driven.type("40")
         await choose(driven, Subject.SPRAYS)
+        await driven.press("enter")
         for text in ("2026-05-19", "Brevis", "2.2 kg/ha"):
             await driven.type(text)
         await choose(driven, Subject.ROUTE)
@@ -141,7 +142,7 @@ def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Pat
             assert expected in words(driven)
         await driven.press(*"uuu")
         assert "recorded as you walk, 0 tags so far" in driven.text
-        assert "Sprays none" in words(driven)
+        assert "Sprays unknown" in words(driven)
         assert "Target apples per tree unknown" in words(driven)
 
     drive(SMALL, script, setup=north)
@@ -261,6 +262,17 @@ def test_block_details_can_be_corrected(north: WalkSetup, store: Store) -> None:
     )
 
 
+def test_the_operator_can_say_that_there_was_no_spray(north: WalkSetup) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.press("e")
+        await choose(driven, Subject.SPRAYS)
+        await driven.press("down", "enter")
+        assert "Sprays none" in words(driven)
+
+    drive(SMALL, script, setup=north)
+    assert north.get_state().is_unsprayed
+
+
 def test_mistaken_spray_can_be_removed(north: WalkSetup) -> None:
     north.add_spray(FIRST_DAY, "Mistake", "")
 
@@ -298,6 +310,7 @@ def test_form_labels_enter_and_validates_on_leaving_field(north: WalkSetup) -> N
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.SPRAYS)
+        await driven.press("enter")
         assert "Enter  Next" in driven.text and "Enter  Save" not in driven.text
         await driven.press("x", "enter")
         assert sentence in driven.text

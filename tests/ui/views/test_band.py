@@ -14,7 +14,7 @@ from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.ui.views.band import Tone, Tune
-from fieldcam.ui.views.walk_text import build_band, format_views
+from fieldcam.ui.views.walk_text import build_band, build_end_band, format_views
 
 Look = tuple[Tone, str, Tune | None]
 
@@ -120,6 +120,13 @@ def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool
     steps = done, confirmed, counted
     assert list(map(list_requests, steps)) == [["Count them"], ["#"], ["sync"]]
     assert [look(state)[1] for state in steps] == ["✓ DONE", "✓ DONE", "✓ ALL DONE"]
+
+
+def test_a_walk_is_not_all_done_while_marked_clusters_lack_their_count(tmp_path: Path) -> None:
+    stops = tuple(replace(stop, state=ScanState.MEASURED, is_to_count=True) for stop in ROUTE.stops)
+    state = replace(verdict(tmp_path, Status.ACCEPT), route=WalkRoute(stops, planned=True))
+    band = build_end_band(state)
+    assert band.headline == "! COUNT" and f"{len(stops)} marked clusters" in band.sentence
 
 
 def test_flaws_and_warnings_are_named(tmp_path: Path) -> None:
