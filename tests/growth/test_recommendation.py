@@ -418,7 +418,7 @@ def test_ambiguous_rescans_do_not_release_the_advice(day: int, rescans: int) -> 
     stripped = range(32, 40)
     fruitlets = make_clusters(32) + [made_fruitlet(tag, "king", {0: 8.0}) for tag in stripped]
     scans = {(tag, on(4)) for tag in stripped} | {(tag, on(day)) for tag in stripped[:rescans]}
-    block = replace(made_block(fruitlets, CAMERA), empty_scans=frozenset(scans))
+    block = replace(on_own_trees(made_block(fruitlets, CAMERA)), empty_scans=frozenset(scans))
     advice = compute_growth_report(block, plan=CropPlan(100, 80)).recommendation
     assert get_outcome(advice) is Question.EMPTY_SCANS
     if_bare = advice.alternatives[Assumption.EMPTY_SCANS_BARE].evidence

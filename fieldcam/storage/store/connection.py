@@ -187,7 +187,9 @@ def make_version_error(place: Path | str, *, is_newer: bool) -> DatabaseVersionE
             f"{place} was written by a newer version of fieldcam, so update fieldcam here."
         )
     return DatabaseVersionError(
-        f"{place} has the format of fieldcam 0.4.0, so open it with that or choose a new location."
+        f"{place} has the format of fieldcam 0.4.0.",
+        "Copy that version's data folder with `fieldcam upgrade OLD NEW`, and use a new location"
+        " for syncs and backups.",
     )
 
 

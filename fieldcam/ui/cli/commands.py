@@ -57,6 +57,10 @@ COMMANDS = {
     },
     "Data": {
         "block": ("blocks:app", "List, rename, merge and split blocks."),
+        "upgrade": (
+            "maintenance:upgrade",
+            "Copy a data folder of fieldcam 0.4.0 into a new one.",
+        ),
         "office": ("office:app", "Collect the data that several laptops sync."),
     },
     "Setup": {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -120,6 +121,28 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
     failed = sum(bool(outcome.problem) for outcome in outcomes)
     document = {"messages": messages, "read": len(outcomes) - failed, "unread": failed}
     emit_either(as_json, document, [*messages, *_format_analyzed(outcomes)])
+
+
+def upgrade(old: Path, new: Path, /, *, as_json: Json = False) -> None:
+    """Copy a data folder of fieldcam 0.4.0 into a new one.
+
+    Later versions' folders open as they are.
+
+    Args:
+        old: The old folder, which is left untouched.
+        new: The new folder.
+    """
+    from fieldcam.storage.store.format1_folder import carry_folder
+
+    narrate(f"Copying {old} to {new}.")
+    conversion = carry_folder(old, new)
+    carried, lost = +conversion.carried, +conversion.lost
+    lines = [f"Carried {name}: {count}." for name, count in carried.items()]
+    lines += [f"Not carried, and only in {old}: {name}: {count}." for name, count in lost.items()]
+    if carried["photos"]:
+        command = shlex.join(["fieldcam", "--data", str(new), "reprocess"])
+        lines.append(f"The old results were not carried. Run `{command}` to analyze the photos.")
+    emit_either(as_json, {"carried": dict(carried), "not_carried": dict(lost)}, lines)
 
 
 def _ask_to_recover(path: Path) -> bool:

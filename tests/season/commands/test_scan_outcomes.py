@@ -144,6 +144,7 @@ def test_advice_waits_while_empty_or_ambiguous_scans_could_change_it(
     def make_report(target: int) -> GrowthReport:
         lists = made.season.load_lists(TAG_ID).all_by_day
         block = build_block_record("North", dict(enumerate([good] * 56 + [lists] * 14)))
+        block = replace(block, tree_of={tag: str(tag) for tag in range(70)})
         return compute_growth_report(block, plan=CropPlan(100, target), sprays=[])
 
     def advise(target: int) -> tuple[float | None, str]:

@@ -161,3 +161,52 @@ def test_a_full_disk_during_the_upgrade_changes_nothing(
     assert json.loads((data / MARKER_NAME).read_text())["schema"] == 4
     with closing(sqlite3.connect(data / DATABASE_NAME)) as database:
         assert database.execute("PRAGMA user_version").fetchone() == (14,)
+
+
+def test_format_1_is_copied_by_the_command_that_its_refusal_names(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    old, new = unpack(tmp_path, 1), tmp_path / "new"
+    before = read_files(old)
+    assert "`fieldcam upgrade OLD NEW`" in run(capsys, "--data", old, "block", "list")[2]
+    code, out, _ = run(capsys, "upgrade", old, new, "--json")
+    assert code == 0 and read_files(old) == before
+    assert json.loads(out) == {
+        "carried": {"blocks": 1, "sprays": 1, "photos": 3, "caliper sizes": 5},
+        "not_carried": {"settings named price_per_fruit": 1, "marks on photographed fruitlets": 2},
+    }
+    assert query(new, FRUITLETS) == read_expected(1)
+    with open_store(new) as store:
+        season = store.load_season(store.load_catalog().blocks[0].id)
+    assert season.route == (12, 11, 21, 22, 31) and season.tree_of[31] == "tree 3"
+    assert season.get_settings("tree 2") == {
+        "bloom_clusters_per_tree": 85,
+        "target_fruit_per_tree": 100,
+    }
+    assert [spray.product for spray in season.sprays] == ["6-BA"]
+    assert [capture.is_discarded for capture in season.captures.values()] == [False, False, True]
+    assert run(capsys, "verify", new)[0] == 0
+
+
+@pytest.mark.integration
+def test_an_interrupted_copy_can_be_repeated_but_a_finished_one_cannot(
+    tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(_: object) -> None:
+        raise StorageFullError("The disk is full.")
+
+    old, new = unpack(tmp_path, 1), tmp_path / "new"
+    with monkeypatch.context() as patch:
+        patch.setattr("fieldcam.storage.journal.old_formats.format1.Conversion._carry_notes", fail)
+        assert run(capsys, "upgrade", old, new)[0] == 4
+    assert run(capsys, "upgrade", old, new)[0] == 0
+    assert "already has blocks" in run(capsys, "upgrade", old, new)[2]
+    assert query(new, FRUITLETS) == read_expected(1)
+
+
+@pytest.mark.integration
+def test_a_photo_that_cannot_be_copied_is_listed(tmp_path: Path, capsys: Capture) -> None:
+    old = unpack(tmp_path, 1)
+    next((old / "objects").rglob("*.pgm")).write_bytes(b"corrupted")
+    out = run(capsys, "upgrade", old, tmp_path / "new")[1]
+    assert "Carried photos: 2." in out and "missing or corrupted: 1." in out

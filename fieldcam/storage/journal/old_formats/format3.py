@@ -32,6 +32,10 @@ class Position(msgspec.Struct, frozen=True):
     longitude_deg: float
     accuracy_m: float
 
+    def to_note(self, capture: EntryId) -> events.PhotoNoted:
+        place = f"{self.latitude_deg:.7f}, {self.longitude_deg:.7f} (±{self.accuracy_m:.1f} m)"
+        return events.PhotoNoted(capture, f"GPS position {place}")
+
 
 class Captured(events.Captured, frozen=True):
     """A capture, with the place where it was taken."""
@@ -153,10 +157,9 @@ KINDS = Captured, Restarted, KingChosen, Calipered, Missing, Matched, Added, Ret
 def convert_event(event: Event, entry: EntryId) -> Iterator[Event]:
     """Yield what one of an entry's events means today."""
     match event:
-        case Captured(position=Position() as at):
-            place = f"{at.latitude_deg:.7f}, {at.longitude_deg:.7f} (±{at.accuracy_m:.1f} m)"
+        case Captured(position=Position() as position):
             yield event
-            yield events.PhotoNoted(entry, f"GPS position {place}")
+            yield position.to_note(entry)
         case ListStored():
             yield events.ListStored(**asdict(event) | {"checked": _convert_list(event.checked)})
         case Added(diameter_mm=float()):
