@@ -71,7 +71,9 @@ class Validator:
             for footage in (*season.left_out, *map(locate_footage, season.withdrawn.values())):
                 self._excluded[block, footage.tag_id].append(footage)
         self._load_blocks = cache(self.load_blocks)
-        self._with_own_tags = {block for block, season in self.seasons.items() if season.route}
+        self._routed = {block for block, season in self.seasons.items() if season.route}
+        self._new_tags: dict[tuple[str, int], bool] = {}
+        """Whether another block has a tag, for the tags of blocks that have no route yet."""
         self._is_copy = cache(is_copy)
         self._find_contradiction = cache(find_contradiction)
 
@@ -117,8 +119,11 @@ class Validator:
         """
         self.decisions[new] = Decision(Outcome.HELD)
         tags = {new.tag_id}
-        if new.block not in self._with_own_tags and self._find_owner(new) is None:
-            self._with_own_tags.add(new.block)
+        had_own_tags = self._has_own_tags(new.block)
+        if new.block not in self._routed:
+            key = new.block, new.tag_id
+            self._new_tags[key] = self._new_tags.get(key) or self._find_owner(new) is not None
+        if self._has_own_tags(new.block) != had_own_tags:
             tags.update(new_pass.tag_id for new_pass in self.decisions)
         for tag_id in sorted(tags):
             self._validate_tag(tag_id)
@@ -229,7 +234,7 @@ class Validator:
         if new.hold_reason is not None:
             yield new.hold_reason.kind, new.hold_reason.text, None
         # A new block whose tags are all another's has been given the same numbers.
-        owner = self._find_owner(new) if new.block in self._with_own_tags else None
+        owner = self._find_owner(new) if self._has_own_tags(new.block) else None
         if owner is not None:
             text = (
                 f'Tag {new.tag_id} belongs to block {owner}. Import it with --block "{owner}",'
@@ -264,6 +269,11 @@ class Validator:
                 reasons = (reason.text for verdict in verdicts for reason in verdict.reasons)
                 text = f"The earlier import has good photos, and this one none. {next(reasons, '')}"
                 yield HoldCode.WORSE, text, None
+
+    def _has_own_tags(self, block: str) -> bool:
+        """Return whether a block has a route, or this import gives it a tag that no other has."""
+        shared = (is_shared for (name, _), is_shared in self._new_tags.items() if name == block)
+        return block in self._routed or not all(shared)
 
     def _find_owner(self, new: NewPass) -> str | None:
         """Return the other block that has a pass's tag, if its own block lacks that tag."""
