@@ -6,6 +6,7 @@ header.
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from fieldcam.errors import InputError
@@ -23,6 +24,7 @@ from fieldcam.storage.spreadsheets.headers import (
     parse_tree,
     unify_spellings,
 )
+from fieldcam.storage.spreadsheets.layouts import find_summary_rows
 from fieldcam.storage.spreadsheets.readers import read_sheets
 from fieldcam.storage.spreadsheets.sheets import Problems, parse_whole_number
 from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
@@ -38,6 +40,13 @@ def read_route(path: Path) -> PlannedRoute:
     problems.add(*table.bad_rows)
     problems.raise_if_any()
     columns = [name for name in (table.column(ROW), table.column(TREE)) if name]
+    totals = find_summary_rows(table, {table.columns[name] for name in columns})
+    left_out = [
+        f"{row.location} is a total, and was left out."
+        for row in table.rows
+        if row.number in totals
+    ]
+    table = replace(table, rows=tuple(row for row in table.rows if row.number not in totals))
     rows, merged = fill_down(table, FillRule(columns))
     if not rows:
         raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
@@ -49,7 +58,7 @@ def read_route(path: Path) -> PlannedRoute:
     names, renamed = make_tree_names(trees)
     tags = _parse_tags(table, rows)
     stops = tuple(PlannedStop(name, tag) for name, tag in zip(names, tags, strict=True))
-    return PlannedRoute(stops, tuple(filter(None, (merged, respelled, renamed))))
+    return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, respelled, renamed))))
 
 
 def _find_route_table(path: Path) -> HeadedTable:

@@ -372,3 +372,10 @@ def test_sizes_that_repeat_by_chance_are_read(tmp_path: Path, step_mm: float) ->
             for tag, sizes in grow_fruitlets(seed)
         ]
         assert len(read(tmp_path, make_long(series)).record.fruitlets) == len(series)
+
+
+def test_total_of_a_route_is_no_tree(tmp_path: Path) -> None:
+    (tmp_path / "route.csv").write_text("tree,tag\n1,11\n1,12\n2,13\n2,14\nTotal,4")
+    route = read_route(tmp_path / "route.csv")
+    assert [stop.tree for stop in route.stops] == ["1", "1", "2", "2"]
+    assert route.notes == ("route.csv, line 6 is a total, and was left out.",)
