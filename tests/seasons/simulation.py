@@ -30,6 +30,7 @@ from seasons.orchard import (
     TrackerError,
 )
 from seasons.stick import Stick
+from seasons.upgrade import Upgrade
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +58,8 @@ def check_season(seed: int) -> SeasonResult:
             crews = _equip(orchard, folder, patch)
             for crew in crews:
                 stack.callback(crew.quit)
-            return _run(orchard, crews, folder, Stick(orchard, folder, patch))
+            stick, upgrade = Stick(orchard, folder, patch), Upgrade(orchard, patch)
+            return _run(orchard, crews, folder, stick, upgrade)
     except Exception as error:
         error.add_note("\n".join([f"The story of seed {seed}:", *orchard.story]))
         raise
@@ -83,7 +85,11 @@ def _equip(
 
 
 def _run(
-    orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: Path, stick: Stick
+    orchard: Orchard,
+    crews: Sequence[WalkingCrew | FilmingCrew],
+    folder: Path,
+    stick: Stick,
+    upgrade: Upgrade,
 ) -> SeasonResult:
     with crews[0].laptop.opened() as store:
         block = StoredWalk(store, tags=tuple(orchard.clusters)).block
@@ -94,10 +100,12 @@ def _run(
         with crew.laptop.opened() as store:
             store.append(TagAssigned(store.ensure_block(BlockCreated("South")), FOREIGN_TAG))
     for day in orchard.visits:
+        upgrade.today = day
         _work(orchard, crews, day, list(orchard.clusters), stick)
         left = [tag for tag in orchard.clusters if orchard.get_expected(tag, day) is Expected.TO_DO]
         if left and orchard.happens(Behavior.NEXT_DAY, 0.7):
-            _work(orchard, crews, day + timedelta(days=1), left, stick)
+            upgrade.today = next_day = day + timedelta(days=1)
+            _work(orchard, crews, next_day, left, stick)
 
     office = Office(folder / "office")
     laptops = [crew.laptop for crew in crews]
