@@ -6,7 +6,7 @@ visits, or by a gap that holds the place of a missing size. Otherwise, sizes are
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from datetime import date
 from itertools import combinations, pairwise, product
@@ -25,6 +25,8 @@ MAX_UNNAMED = 8
 """A cluster has up to about seven flowers. More sizes than this are accepted only with names."""
 MAX_COINCIDENCE = 0.005
 """Sizes were entered twice if chance repeats as many in less than this fraction of tables."""
+ALIKE_FACTOR = 2.0
+"""Fruitlets of one size may grow equally this many times as often as others."""
 MIN_SORTED_FRACTION = 0.9
 """People who list sizes in order make a few slips."""
 MIN_SHRUNK = 3
@@ -71,9 +73,42 @@ def check_unnamed(cells: Sequence[FruitOnDay]) -> Iterator[InputError]:
                 f" repeated, from {shorten_location(first.location, again.location)} on.",
                 REMEDY,
             )
+    yield from _check_copied_rows(_group_listings(k for k in cells if k.cluster not in named))
     averaged = [listing[-1] for listing in listings if _ends_with_average(listing)]
     if 2 * len(averaged) > len(listings):
         yield InputError(f"{averaged[0].location}: most clusters end with their average.", REMEDY)
+
+
+def _check_copied_rows(clusters: Mapping[int, Sequence[Listing]]) -> Iterator[InputError]:
+    """Yield an error if too many fruitlets repeat the one above, on the first two visits.
+
+    Equal fruitlets would grow equally about as often as other neighbors in the list do.
+    """
+    copies = []
+    equal_starts = 0
+    others_grew_equally = []
+    for listings in clusters.values():
+        if len(listings) < 2 or len(listings[0]) != len(listings[1]):
+            continue
+        rows = [
+            (before, before.diameter_mm, round(after.diameter_mm - before.diameter_mm, 6))
+            for before, after in zip(*listings[:2], strict=True)
+            if before.diameter_mm and after.diameter_mm
+        ]
+        for (_, above_mm, above_grown_mm), (cell, size_mm, grown_mm) in pairwise(rows):
+            if size_mm != above_mm:
+                others_grew_equally.append(grown_mm == above_grown_mm)
+                continue
+            equal_starts += 1
+            if grown_mm == above_grown_mm:
+                copies.append(cell)
+    expected = ALIKE_FACTOR * equal_starts * fmean([*others_grew_equally, True])
+    if (count := len(copies)) <= expected:
+        return
+    # This is Chernoff's bound on the tail of a Poisson distribution.
+    if count - expected - count * math.log(count / expected) < math.log(MAX_COINCIDENCE):
+        message = f"this fruitlet repeats the sizes of the one above, as {count - 1} others do."
+        yield InputError(f"{copies[0].location}: {message}", REMEDY)
 
 
 def _ends_with_average(listing: Listing) -> bool:
