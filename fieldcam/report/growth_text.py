@@ -85,7 +85,8 @@ def format_reason(report: GrowthReport) -> str:
     advice = report.recommendation
     crop = report.crop
     if advice.obstacle is not None and not advice.is_heavy:
-        return " ".join(filter(None, [format_warning(advice.obstacle), *_explain_question(report)]))
+        remedies = *_explain_question(report), *_ask_for_counts(report)
+        return " ".join(filter(None, [format_warning(advice.obstacle), *remedies]))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
     excess = f"Expect {difference} fruit/tree over the target"
@@ -96,6 +97,17 @@ def format_reason(report: GrowthReport) -> str:
     if advice.code is RecommendationCode.DO_NOT_THIN:
         return f"Expect a shortfall of {difference} fruit/tree."
     return "No further spray. Hand-thin later if needed."
+
+
+def _ask_for_counts(report: GrowthReport) -> Iterator[str]:
+    """Yield how to get the counts that would narrow a camera's interval, if it is too wide."""
+    cause, due = report.recommendation.cause, report.recommendation.evidence.counts_due
+    if cause is WarningCode.WIDE_INTERVAL and due:
+        yield f"Count {CLUSTERS_TO_COUNT} of them at the tree, as the walk asks."
+    elif cause is WarningCode.TOO_FEW_COUNTS and report.forecast.block.table.locations:
+        yield "A table has no counts. Forecast the block in its data folder, or use calipers."
+    elif cause is WarningCode.TOO_FEW_COUNTS:
+        yield f"Count the fruitlets of the clusters that Route marks with # ({due} to go)."
 
 
 def _explain_question(report: GrowthReport) -> Iterator[str]:
@@ -144,8 +156,6 @@ def format_options(report: GrowthReport) -> str:
     if is_waiting and advice.obstacle in advice.evidence.obstacles:
         return "If that is impossible, check the block's Setup and lists, and add --records ignore."
     is_table = report.forecast.block.table.locations
-    if cause is WarningCode.TOO_FEW_COUNTS and is_table:
-        return "A table has no counts, so then forecast the stored block."
     if cause is None or cause not in _PLAN_OPTIONS:
         return ""
     return f"Use {_PLAN_OPTIONS[cause]}." if is_table else "Use the app's Setup."

@@ -165,10 +165,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "",
         "Give the date of the last thinning spray, or say that there was none.",
     ),
-    Code.TOO_FEW_COUNTS: (
-        "The camera may have missed enough fruit to change the advice.",
-        "Count the fruitlets of the clusters that Route marks with # ({value:g} to go).",
-    ),
+    Code.TOO_FEW_COUNTS: ("The camera may have missed enough fruit to change the advice.", ""),
     # Clusters that are added to this block would be excluded, because they have no first visit.
     Code.WIDE_INTERVAL: (
         _TOO_WIDE,
