@@ -264,7 +264,7 @@ async def _ask_crop(
         fields = [
             Field("Bloom per tree", show(sheet.bloom_clusters), parse_number),
             Field("Target per tree", show(sheet.target_fruit), parse_number),
-            Field("Last spray: May 12, or none", sprayed, parse_spray),
+            Field("Last spray, or none", sprayed, parse_spray),
         ]
         answer = await app.push_screen_wait(ReviewDialog(summary, fields, apply))
         if not isinstance(answer, Spreadsheet):
