@@ -9,7 +9,8 @@ from fieldcam.growth.rates import find_flagged_sizes, is_uncertain_match
 from fieldcam.growth.visits import group_visits
 from fieldcam.report.growth_warnings import format_flag
 from fieldcam.storage.formats.output import format_csv
-from fieldcam.storage.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, MEASURED_BY, STATE
+from fieldcam.storage.spreadsheets.instruments import MEASURED_BY
+from fieldcam.storage.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, INSTRUMENT, STATE
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 Cell = Callable[[FruitletRecord], str]
@@ -19,9 +20,9 @@ def format_wide_table(record: BlockRecord) -> str:
     """Format a block as CSV `tree,cluster,fruit,diam.<date>...`, one row per fruitlet.
 
     `state.<date>` columns are added unless every empty cell means fallen. A cluster without fruit
-    has one fallen fruitlet. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
-    of uncertain matches, and `flags` describes those and any implausible growth. Sizes are rounded
-    to 0.01 mm.
+    has one fallen fruitlet. `measured_by` marks camera sizes, with a column for each date if the
+    instruments differ. `sure.<date>` holds the confidence of uncertain matches, and `flags`
+    describes those and any implausible growth. Sizes are rounded to 0.01 mm.
     """
     tags = {tag for tags in record.visited.values() for tag in tags}
     fallen = Sighting(Presence.FALLEN)
@@ -51,8 +52,12 @@ def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
     for day in record.visits:
         if any(_format_confidence(day, fruitlet) for fruitlet in record.fruitlets):
             yield f"{CERTAINTY}{day}", partial(_format_confidence, day)
-    if record.source.is_camera:
-        yield MEASURED_BY, lambda sighting: record.source
+    sightings = (seen for fruitlet in record.fruitlets for seen in fruitlet.sightings.values())
+    if any(seen.source not in (None, record.source) for seen in sightings):
+        for day in record.visits:
+            yield f"{INSTRUMENT}{day}", partial(_format_instrument, record, day)
+    elif record.source.is_camera:
+        yield MEASURED_BY, lambda fruitlet: record.source
     if any(_format_flags(record, fruitlet) for fruitlet in record.fruitlets):
         yield FLAGS_COLUMN, partial(_format_flags, record)
 
@@ -65,6 +70,11 @@ def _format_size(day: date, fruitlet: FruitletRecord) -> str:
 def _format_state(day: date, fruitlet: FruitletRecord) -> str:
     seen = fruitlet.sightings.get(day)
     return "" if seen is None else str(seen.presence)
+
+
+def _format_instrument(record: BlockRecord, day: date, fruitlet: FruitletRecord) -> str:
+    seen = fruitlet.sightings.get(day)
+    return (seen and seen.source) or record.source
 
 
 def _format_confidence(day: date, fruitlet: FruitletRecord) -> str:

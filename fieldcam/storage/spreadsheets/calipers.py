@@ -96,7 +96,7 @@ from fieldcam.storage.spreadsheets.unnamed import (
     name_by_size_rank,
     set_aside_unranked,
 )
-from fieldcam.types import BlockRecord, SizeSource
+from fieldcam.types import BlockRecord
 
 _REMARK_IN_LABEL = re.compile(r"[(*?=]")
 _FIELD_BOOK_FIELD = re.compile(
@@ -441,7 +441,8 @@ def _check_other_dates(
     for index, name in enumerate(table.names):
         texts = {cell[0]: ledger.get_text(cell) for cell in ledger.find(days, index)}
         is_constant = len(texts) == len(days) and len(set(texts.values())) == 1
-        is_explained = is_other_event(name) or (is_entry_time(name) and not is_entry_time(used))
+        # Beside a timestamp alone, "Date after spray" is more likely the visit than a spray.
+        is_explained = (is_other_event(name) or is_entry_time(name)) and not is_entry_time(used)
         if is_constant or is_explained or not all(map(is_date_like, texts.values())):
             continue
         differing = (row for row, text in texts.items() if not may_be_same_day(text, days[row]))
@@ -508,10 +509,8 @@ def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     """Yield notes on decimal commas, camera sizes and unnamed fruit in the file `name`."""
     if comma := next((fruit for fruit in sizes if "," in fruit.text), None):
         yield (f"{name} uses decimal commas: {comma.text} was read as {comma.diameter_mm} mm.")
-    if any(fruit.source is SizeSource.CAMERA for fruit in sizes):
-        yield (
-            f"{name} contains sizes measured by the camera, so the camera's error model is used."
-        )
+    if any(fruit.source.is_camera for fruit in sizes):
+        yield f"{name} contains sizes measured by the camera, so the camera's error model is used."
     if any(not fruit.fruit for fruit in sizes):
         yield (
             "The fruit have no names, so they were matched by size order within each"

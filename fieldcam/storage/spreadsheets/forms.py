@@ -39,7 +39,7 @@ _PERSON = re.compile(
     r"|\b(?:measured|recorded|collected|entered|sampled|submitted|observed|created) by$"
     r"|^(?:creator|editor)$"
 )
-_COUNT = re.compile(r"\b(?:count|(?:number|no|nr|num) of|how many|fruitlets|fruits|n)\b|#")
+_COUNT = re.compile(r"\b(?:count|(?:number|no|nr|num) of|how many|fruitlets|fruits|flowers|n)\b|#")
 
 
 def _to_words(name: str) -> str:

@@ -33,6 +33,7 @@ from fieldcam.storage.spreadsheets.headers import (
     guess_table,
     parse_tree,
 )
+from fieldcam.storage.spreadsheets.instruments import MEASURED_BY, names_camera, parse_instrument
 from fieldcam.storage.spreadsheets.ledger import (
     FRUIT_NUMBERS,
     IGNORE,
@@ -70,13 +71,9 @@ FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id", "apple")
 DATE = ("date", "day", "timestamp", "observation_time_stamp")
 """In order of preference. `_name_date_column` gives the first name to other headings."""
 DIAMETER = ("diameter_mm", "diameter", "diam_mm", "diam", "size_mm", "size")
-DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
-    "diam.",
-    "state.",
-    "sure.",
-    "measured_by",
-    "flags",
-)
+DIAM, STATE, CERTAINTY, INSTRUMENT = "diam.", "state.", "sure.", f"{MEASURED_BY}."
+"""The prefixes of the dates in the headings of an exported table."""
+FLAGS_COLUMN = "flags"
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _FRUIT_COLUMN = re.compile(
     r"(?:f|fl|fruit|fruitlet|l|lat|lateral|side)[._-]{0,2}\d{1,9}|k(?:ing)?_?(?:f|fruit|fruitlet)?",
@@ -220,7 +217,7 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> HeadedTable | None:
     for index, role in given.items():
         special = {IGNORE: "", LATERAL: f"{LATERAL}{100 + index}"}
         names[index] = special.get(role, column_names([role])[0])
-    names = _name_date_column(table, names)
+    names = _name_instrument_column(table, _name_date_column(table, names))
     if tuple(names) != table.names:
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not _is_heading(table.names):
@@ -240,6 +237,15 @@ def _name_date_column(table: HeadedTable, names: list[str]) -> list[str]:
     for index, name in enumerate(names):
         if is_visit_date(name) and any(is_date_like(row.cells.get(name, "")) for row in table.rows):
             return [*names[:index], DATE[0], *names[index + 1 :]]
+    return names
+
+
+def _name_instrument_column(table: HeadedTable, names: list[str]) -> list[str]:
+    """Rename the first column that names a camera to `measured_by`, which may have had people."""
+    for index, name in enumerate(names):
+        if names_camera(name, (row.cells.get(name, "") for row in table.rows)):
+            others = ["observer" if other == MEASURED_BY else other for other in names]
+            return [*others[:index], MEASURED_BY, *others[index + 1 :]]
     return names
 
 
@@ -462,7 +468,7 @@ def is_known_column(name: str) -> bool:
 
 
 def _is_exported(name: str) -> bool:
-    return name.startswith((STATE, CERTAINTY)) or name in (MEASURED_BY, FLAGS_COLUMN)
+    return name.startswith((STATE, CERTAINTY, INSTRUMENT)) or name in (MEASURED_BY, FLAGS_COLUMN)
 
 
 def _is_heading(names: Sequence[str]) -> bool:
@@ -537,6 +543,8 @@ class _SizeColumn:
     """The column with the fruitlet's state on that visit, in a table that fieldcam exported."""
     certainty: str | None = None
     """The column with the certainty of the match, likewise."""
+    instrument: str | None = None
+    """The column with that visit's instrument, likewise."""
 
 
 def parse_cells(
@@ -568,7 +576,9 @@ def parse_cells(
     columns_of = _detect_layout(table, dates)
     sheet_tree = _find_tree(table.sheet.title or "")
     cells = []
+    instrument = ""
     for row in rows:
+        instrument = row.cells.get(MEASURED_BY) or instrument
         # Sizes are parsed even in a row without a valid cluster, to report their problems too.
         sizes = []
         with problems.collect():
@@ -583,7 +593,7 @@ def parse_cells(
             tag = row.integer(cluster, "cluster") if tag is None else tag
             if sheet_tree and not tree.tree:
                 tree = replace(tree, tree=normalize_label(sheet_tree))
-            cells += [_make_cell(row, tree, tag, *size) for size in sizes]
+            cells += [_make_cell(row, tree, tag, instrument, *size) for size in sizes]
     return cells, merged
 
 
@@ -666,6 +676,7 @@ def _wide_layout(
     """
     states = _columns_with_prefix(table, STATE)
     certainties = _columns_with_prefix(table, CERTAINTY)
+    instruments = _columns_with_prefix(table, INSTRUMENT)
     name = normalize_fruit_name(row.name(fruit)) if fruit else ""
     has_entries = any(row.cells[column] for column in days)
     if fruit and not name and has_entries:
@@ -673,7 +684,8 @@ def _wide_layout(
     for column, day in days.items():
         state = states.get(day.text)
         if (name or has_entries) and (not states or (state and row.cells[state])):
-            yield _SizeColumn(column, name, day, state, certainties.get(day.text))
+            certainty, instrument = certainties.get(day.text), instruments.get(day.text)
+            yield _SizeColumn(column, name, day, state, certainty, instrument)
 
 
 def _columns_with_prefix(table: HeadedTable, prefix: str) -> dict[str, str]:
@@ -711,6 +723,7 @@ def _make_cell(
     row: TableRow,
     tree: TreeRef,
     cluster: int,
+    instrument: str,
     column: _SizeColumn,
     text: str,
     size: SizeCell,
@@ -719,8 +732,7 @@ def _make_cell(
     """Combine a parsed size with its location, fruitlet, date and measuring instrument."""
     location = row.cell_location(column.name)
     address = (row.number, row.columns[column.name])
-    stated = row.cells.get(MEASURED_BY, "")
-    source = next((source for source in SizeSource if source == stated), SizeSource.CALIPERS)
+    source = parse_instrument(row.cells[column.instrument] if column.instrument else instrument)
     return CaliperCell(
         location, address, tree, cluster, column.fruit, column.day, text, size, source, certainty
     )

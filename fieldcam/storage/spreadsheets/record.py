@@ -44,7 +44,24 @@ def build_record(
         is_numbered,
         impossible,
     )
-    return replace(_assemble(name, sightings), source=cells[0].source, tree_of=trees, table=table)
+    sources = Counter(fruit.source for fruit in cells if fruit.diameter_mm is not None)
+    if len(sources) > 1:
+        sightings = _name_instruments(sightings, by_fruit)
+    source = max(sources, key=sources.__getitem__, default=SizeSource.CALIPERS)
+    return replace(_assemble(name, sightings), source=source, tree_of=trees, table=table)
+
+
+def _name_instruments(
+    sightings: Sightings, by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]
+) -> Sightings:
+    """Give each sighting the instrument of its cell."""
+    return {
+        fruit: {
+            day: replace(seen, source=cell.source) if (cell := by_fruit[fruit].get(day)) else seen
+            for day, seen in by_day.items()
+        }
+        for fruit, by_day in sightings.items()
+    }
 
 
 def _read_states(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sightings:

@@ -114,9 +114,6 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
                 )
             )
     problems.add(*_stray_dates(by_day))
-    if len({fruit.source for fruit in sizes}) > 1:
-        message = f"{name} mixes camera and caliper sizes, which have different errors."
-        problems.add(InputError(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
     return [
         replace(fruit, diameter_mm=None, presence=Presence.NOT_SEEN)

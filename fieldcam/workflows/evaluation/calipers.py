@@ -38,7 +38,7 @@ def read_caliper_table(
     except MissingDatesError as error:
         hint = "Give each size a date, in a `date` column or as its column's heading."
         raise InputError(error.message, hint) from error
-    if table.observed.source.is_camera:
+    if any(cell.source.is_camera for cell in table.cells):
         raise InputError(
             f"{path.name} contains sizes measured by the camera, from `fieldcam export wide`.",
             "Specify a table of caliper sizes.",

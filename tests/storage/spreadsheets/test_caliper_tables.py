@@ -643,11 +643,19 @@ def test_fruitlets_not_seen_by_the_camera_round_trip(tmp_path: Path, seed: int) 
             assert seen.diameter_mm == pytest.approx(other.sightings[day].diameter_mm, abs=0.0051)
 
 
-def test_sizes_by_camera_and_by_calipers_do_not_mix(tmp_path: Path) -> None:
-    mixed = "cluster,fruit,2026-05-10,measured_by\n17,1,8.5,camera\n17,2,7.0,\n"
-    with pytest.raises(InputError, match="mixes camera and caliper sizes, which have different"):
-        read(tmp_path, mixed)
-    assert read(tmp_path, mixed.replace(",camera", ",Ana")).record.source is SizeSource.CALIPERS
+def test_each_size_keeps_its_instrument_through_an_export(tmp_path: Path) -> None:
+    def list_sources(record: BlockRecord) -> list[str]:
+        return [seen.source for each in record.fruitlets for _, seen in each.seen_on]
+
+    mixed = (
+        "date,cluster,fruit,diameter,Device\n2026-05-10,17,1,8.5,calipers\n2026-05-10,17,2,7.0,\n"
+        "2026-05-14,17,1,11.5,Camera\n2026-05-14,17,2,7.2,calipers\n"
+    )
+    record = read(tmp_path, mixed).record
+    again = read(tmp_path, format_wide_table(record)).record
+    assert record.source is again.source is SizeSource.CALIPERS
+    expected = ["calipers", "camera", "calipers", "calipers"]
+    assert list_sources(record) == list_sources(again) == expected
 
 
 @given(content=st.binary(max_size=200))

@@ -203,6 +203,12 @@ def test_unknown_column_with_other_dates_needs_a_role(tmp_path: Path, stamp: str
     assert_is_clean(read(tmp_path, rows, column_Messtag="date", **ignored))
 
 
+@pytest.mark.parametrize("heading", ["Date (if applicable)", "Date of last measurement"])
+def test_timestamp_never_beats_other_dates_unasked(tmp_path: Path, heading: str) -> None:
+    with pytest.raises(InputError, match="Which is the visit"):
+        read(tmp_path, make_late_form(heading))
+
+
 def test_dates_that_agree_or_are_of_another_event_need_no_role(tmp_path: Path) -> None:
     header, *rows = make_form()
     more = [
@@ -362,6 +368,35 @@ def test_repeated_rows_of_unnamed_fruitlets_are_named(
         InputError, match=rf"line \d+, .* sizes of cluster {cluster} on .* repeated"
     ):
         read(tmp_path, layout(series))
+
+
+@LAYOUTS
+def test_rows_that_often_repeat_the_one_above_are_refused(tmp_path: Path, layout: Layout) -> None:
+    firsts = {cluster: sizes for cluster, sizes in reversed(SERIES) if cluster % 2}
+    series = sorted([*firsts.items(), *SERIES], key=lambda fruitlet: fruitlet[0])
+    with pytest.raises(InputError, match="this fruitlet repeats the sizes of the one above"):
+        read(tmp_path, layout(series))
+
+
+@pytest.mark.parametrize(
+    ("heading", "texts", "source"),
+    [
+        ("Measured by", ["Camera"], "camera"),
+        ("measured_by", ["stereo camera", ""], "camera"),
+        ("Instrument", ["CAMERA"], "camera"),
+        ("Sizing method", ["Phone video"], "phone"),
+        ("Measured by", ["Cameron"], "calipers"),
+        ("Device", ["phone"], "calipers"),
+    ],
+)
+def test_instrument_is_read_as_people_name_it(
+    tmp_path: Path, heading: str, texts: list[str], source: str
+) -> None:
+    header, *rows = make_form()
+    named = ([*row, texts[min(k, len(texts) - 1)]] for k, row in enumerate(rows))
+    table = read(tmp_path, [[*header, heading], *named])
+    assert_is_clean(table)
+    assert table.record.source == source
 
 
 @pytest.mark.parametrize("step_mm", [0.1, 0.5, 1.0])
