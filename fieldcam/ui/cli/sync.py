@@ -44,8 +44,7 @@ def sync(
     """Push photos to a remote, or pull from one.
 
     Args:
-        target: A drive, a folder, `HOST:DIR` over SSH, or `s3://BUCKET/DIR` (default: all known
-            remotes).
+        target: A drive, a folder, `HOST:DIR` or `s3://BUCKET/DIR` (default: all known remotes).
         status: Show the sync status without syncing.
         pull: Pull the data that other laptops and the office pushed to the remote.
         forget: Stop syncing to TARGET; its files are kept.
