@@ -51,7 +51,7 @@ def test_demo_shows_the_whole_job_without_a_key(
             "fast",
             "Your turn",
             "THIN AGAIN",
-            "left a receipt on the drive",
+            "photos and left a receipt",
             "The demo trusts this office",
             "the whole job",
         ):

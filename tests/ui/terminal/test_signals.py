@@ -68,7 +68,10 @@ def test_screen_crash_is_logged(
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("Aim at tag")
         terminal.press("u")
-        assert terminal.ended() == ExitCode.INTERNAL
+        if in_a_thread:  # The walk goes on.
+            terminal.wait_for("fieldcam.log")
+            terminal.press("\x11")  # Ctrl+Q
+        assert terminal.ended() == (ExitCode.OK if in_a_thread else ExitCode.INTERNAL)
         assert terminal.left_on() == []
         assert "Traceback" not in terminal.seen and "fieldcam.log" in terminal.seen
     log = (tmp_path / "state/fieldcam/fieldcam.log").read_text()
