@@ -234,7 +234,8 @@ class Validator:
         if new.hold_reason is not None:
             yield new.hold_reason.kind, new.hold_reason.text, None
         # A new block whose tags are all another's has been given the same numbers.
-        owner = self._find_owner(new) if self._has_own_tags(new.block) else None
+        is_trusted = self.request.get_answer(new.key).block or not self._has_own_tags(new.block)
+        owner = None if is_trusted else self._find_owner(new)
         if owner is not None:
             text = (
                 f'Tag {new.tag_id} belongs to block {owner}. Import it with --block "{owner}",'
