@@ -10,8 +10,9 @@ The first row that applies decides:
 4. The 90% confidence interval of the crop load is above the target: thin again, or thin by hand
    if thinners no longer work. Another spray is advised only once the user has stated the last.
 5. The interval is below the target: do not thin.
-6. The interval contains the target, and its half-width is at most 25% of the target: on target.
-7. The interval is wider: no recommendation.
+6. The interval contains the target, and its half-width is at most 25% of the target: on target,
+   unless the estimate itself is 20% above the target.
+7. Otherwise, the interval is too wide: no recommendation.
 
 Stored blocks and caliper tables both use `recommend`. It returns codes and numbers;
 `fieldcam.report.growth_text` puts them into words.
@@ -42,6 +43,10 @@ WARM_MM_PER_DAY = 0.7
 VISIT_SLACK_DAYS = 2
 MAX_HALF_WIDTH = 0.25
 """The widest interval that can be called on target, as a fraction of the target."""
+FAR_OVER_RATIO = 1.2
+"""A crop load of this many times the target needs thinning, so it is never called on target."""
+CLEARANCE = 0.05
+"""An interval should clear the target by this fraction of the excess, and not only touch it."""
 THINNING_LIMIT_MM = 15.0
 """Thinners other than ethephon have little effect on fruitlets above 15 to 20 mm."""
 SLOWEST_AHEAD_MM_PER_DAY = 0.5
@@ -178,7 +183,9 @@ def recommend(
         return other or best
 
     def is_decisive(other: Recommendation) -> bool:
-        return other is incomputable or other.is_heavy != is_spray
+        # An interval that is too wide to call for a spray does not speak against one.
+        may_need_spray = has_advice and not is_spray and _is_far_over(other.evidence.crop)
+        return other is incomputable or other.is_heavy != is_spray or may_need_spray
 
     def compute_shift(answer: Assumption) -> float:
         return _compute_excess(others[answer]) - _compute_excess(best)
@@ -240,10 +247,18 @@ def _compare_with_target(crop: CropForecast) -> RecommendationCode:
     return RecommendationCode.ON_TARGET if is_narrow else RecommendationCode.NONE
 
 
+def _is_far_over(crop: CropForecast | None) -> bool:
+    if crop is None or not crop.plan.target_fruit:
+        return False
+    return crop.fruit >= FAR_OVER_RATIO * crop.plan.target_fruit
+
+
 def _compute_excess_width(crop: CropForecast) -> float:
-    """Return the width of a crop load's interval, relative to the widest that is on target."""
+    """Return the width of an interval around the target, relative to the widest that decides."""
     assert crop.interval90_fruit and crop.plan.target_fruit
     low, high = crop.interval90_fruit
+    if _is_far_over(crop):
+        return (crop.fruit - low) / ((1 - CLEARANCE) * (crop.fruit - crop.plan.target_fruit))
     return (high - low) / 2 / (MAX_HALF_WIDTH * crop.plan.target_fruit)
 
 

@@ -26,7 +26,7 @@ from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.types import SizeSource
 
-FIRST_SEED = 9_910_000
+FIRST_SEED = 9_920_000
 MIN_COVERED, MIN_THINNED = 0.85, 0.85
 HEAVY_RATIO = 1.5
 

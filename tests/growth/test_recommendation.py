@@ -98,11 +98,14 @@ def advise(
     [
         (101, 300, THIN),
         (10, 99, DO_NOT_THIN),
-        (100, 150, ON_TARGET),
+        (94, 144, ON_TARGET),
+        (96, 146, Code.WIDE_INTERVAL),
+        (100, 150, Code.WIDE_INTERVAL),
         (50, 100, ON_TARGET),
         (74, 125, Code.WIDE_INTERVAL),
         (50, 150, Code.WIDE_INTERVAL),
-        (50, 300, Code.WIDE_INTERVAL_TOO_LATE),
+        (50, 300, Code.WIDE_INTERVAL),
+        (10, 200, Code.WIDE_INTERVAL_TOO_LATE),
     ],
 )
 def test_confidence_interval_determines_the_recommendation(

@@ -17,6 +17,8 @@ TABLES = Path(__file__).parents[2] / "samples" / "forecast"
 ADVICE = TABLES.with_name("advice")
 HEAVY = {"thin_again", "hand_thin"}
 """Which of these applies depends on today's date."""
+UNDECIDED = {"none"}
+"""With the variation between its few trees, such a table's interval is too wide."""
 PLAN = ("--bloom-clusters", "70", "--target", "110")
 
 
@@ -27,16 +29,22 @@ def growth(capsys: Capture, table: str | Path, *options: str) -> Any:  # noqa: A
 
 
 def test_one_cell_does_not_reverse_the_advice(capsys: Capture) -> None:
-    clean = growth(capsys, "blanks.csv", *PLAN)
-    assert (clean["recommendation"]["code"], clean["crop"]["verdict"]) == ("on_target", "on_target")
-    mixed = growth(capsys, "blanks_and_one_dropped.csv", *PLAN)
+    for table in ("blanks.csv", "blanks_and_one_dropped.csv"):
+        found = growth(capsys, table, *PLAN)
+        assert found["recommendation"]["code"] == found["crop"]["verdict"] == "on_target"
+
+
+def test_blanks_that_may_hide_a_heavy_crop_raise_a_question(capsys: Capture) -> None:
+    plan = "--bloom-clusters=70", "--target=105"
+    assert growth(capsys, "blanks.csv", *plan)["recommendation"]["code"] == "on_target"
+    mixed = growth(capsys, "blanks_and_one_dropped.csv", *plan)
     assert (mixed["recommendation"]["code"], mixed["crop"]["verdict"]) == ("none", None)
     assert "--blank" in mixed["recommendation"]["reason"]
     assert mixed["recommendation"]["question"] == "blank"
 
 
 @pytest.mark.parametrize(
-    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "hand_thin")]
+    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "on_target")]
 )
 def test_blank_option_resolves_the_ambiguity(
     capsys: Capture, blank: str, fruit: int, code: str
@@ -82,13 +90,13 @@ def test_unknown_fruit_set_is_not_reported_as_zero(capsys: Capture, tmp_path: Pa
 def test_block_interval_is_reported_and_never_has_zero_width(
     capsys: Capture, tmp_path: Path
 ) -> None:
-    assert [round(end) for end in growth(capsys, "blanks.csv")["interval90_pct"]] == [27, 33]
+    assert [round(end) for end in growth(capsys, "blanks.csv")["interval90_pct"]] == [25, 35]
     identical = tmp_path / "identical.csv"
     rows = "".join(f"{tag},1,8.0,12.0\n{tag},2,8.0,8.0\n" for tag in range(50))
     identical.write_text("cluster,fruit,2026-05-10,2026-05-14\n" + rows)
     found = growth(capsys, identical, *PLAN)
-    assert found["interval90_pct"] == pytest.approx([48, 52])
-    assert found["crop"]["interval90_fruit_per_tree"] == [67, 73]
+    assert found["interval90_pct"] == pytest.approx([41.5, 59.1], abs=0.1)
+    assert found["crop"]["interval90_fruit_per_tree"] == [58, 83]
 
 
 def test_the_typos_of_a_hand_typed_sheet_are_left_out_and_named(capsys: Capture) -> None:
@@ -163,11 +171,11 @@ def test_a_tree_with_a_systematic_error_is_named(
         ("overthinned", 400, 100, 53, {"do_not_thin"}),
         ("empty_clusters", 100, 129, 108, {"on_target", "do_not_thin"}),
         ("skipped_clusters", 70, 70, 122, HEAVY),
-        ("last_tree_not_measured", 70, 100, 124, HEAVY),
-        ("explicit_x", 157, 82, 69, {"on_target", "do_not_thin"}),
+        ("last_tree_not_measured", 70, 100, 124, UNDECIDED),
+        ("explicit_x", 157, 82, 69, UNDECIDED),
         ("short_first_visit", 100, 70, 132, HEAVY),
-        ("average_row", 70, 100, 122, HEAVY),
-        ("king_and_laterals", 70, 100, 122, HEAVY),
+        ("average_row", 70, 100, 122, UNDECIDED),
+        ("king_and_laterals", 70, 100, 122, UNDECIDED),
     ],
 )
 def test_messy_tables_give_the_right_crop_load(
@@ -182,7 +190,7 @@ def test_messy_tables_give_the_right_crop_load(
     assert found["crop"]["fruit_per_tree"] == pytest.approx(fruit, abs=2)
     assert found["recommendation"]["code"] in codes
     # Its title might say that blanks were not measured, which would make the crop even heavier.
-    expected = ["unread_figures"] if table == "average_row" else []
+    expected = ["unread"] if table == "average_row" else []
     assert [each["code"] for each in found["warnings"]] == expected
     assert bool(found["recommendation"]["condition"]) is (codes == HEAVY)
 

@@ -72,7 +72,7 @@ def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
     async def script(grower: Grower) -> None:
         await grower.press("season is over", "g")
         await grower.press("no bloom count", "o")
-        await grower.press("ALL DONE", "e")
+        await grower.press("1 marked cluster to count", "e")
         await grower.see("Bloom clusters per tree")
         with open_store(data) as store:
             block = store.choose_season(BLOCK).block.id
