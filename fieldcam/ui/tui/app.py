@@ -41,6 +41,7 @@ from fieldcam.workflows.walk.setup import WalkSetup
 
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit? You can resume your work the next time you start."
+SYNC_QUIT_QUESTION = "Quit? That stops the sync, unless it has ended, and leaves it incomplete."
 WALK_ACTIONS = ("route", "calipers", "check", "visits", "forecast", "device", "restart_analysis")
 PHOTO_ACTIONS = ("check", "visits", "viewfinder")
 """The actions that need a camera, or else a block that has photos."""
@@ -241,7 +242,19 @@ class FieldcamApp(SeasonApp):
         if isinstance(self.screen, FullScreen) and self.screen.too_small:
             self.exit()
         elif isinstance(self.screen, FullScreen):
-            self.push_screen(YesNoDialog(QUIT_QUESTION), lambda yes: self.exit() if yes else None)
+            question = SYNC_QUIT_QUESTION if self._is_syncing else QUIT_QUESTION
+            self.push_screen(YesNoDialog(question), lambda yes: self.exit() if yes else None)
+
+    async def action_quit(self) -> None:
+        """Quit at once, unless that would stop a sync."""
+        if self._is_syncing and isinstance(self.screen, FullScreen):
+            self.action_end()
+        else:
+            self.exit()
+
+    @property
+    def _is_syncing(self) -> bool:
+        return self.sync is not None and self.sync.is_running
 
     def action_restart_analysis(self) -> None:
         """Restart the analysis worker."""

@@ -225,6 +225,18 @@ def test_office_can_be_trusted_after_unplugging(
     assert not stick.exists()
 
 
+@pytest.mark.usefixtures("stick")
+def test_quitting_asks_before_it_stops_a_sync(laptop: Laptop, gate: threading.Event) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.press("s", "enter", "ctrl+q")
+        assert "That stops the sync" in driven.read(".box")
+        await driven.press("n")
+        gate.set()
+        assert await wait_for_end(driven) is not None
+
+    use(laptop, script)
+
+
 @pytest.mark.usefixtures("office")
 def test_y_that_was_meant_for_quitting_trusts_no_office(
     laptop: Laptop, gate: threading.Event
