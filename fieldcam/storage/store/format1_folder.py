@@ -34,7 +34,7 @@ def carry_folder(old: Path, new: Path) -> format1.Conversion:
         StorageError: If either cannot be read or written.
     """
     if new.resolve().is_relative_to(old.resolve()):
-        raise InputError(f"{new} is inside {old}.", "Choose a new folder beside the old one.")
+        raise InputError("The old folder must stay untouched.", "Choose a new one beside it.")
     kind, database = _read_marker(old)
     rows = _read_views(database)
     with open_store(new, kind) as store:
@@ -70,7 +70,7 @@ def _read_marker(old: Path) -> tuple[DataKind, Path]:
             "Restore a backup or an inbox of fieldcam 0.4.0 with that version first.",
         ) from error
     if not is_format_1:
-        raise InputError(f"{old} is not of fieldcam 0.4.0.", "Open it with --data as it is.")
+        raise InputError(f"{old} is not of fieldcam 0.4.0.", "Later folders need no upgrade.")
     return found
 
 

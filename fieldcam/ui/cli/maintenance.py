@@ -134,7 +134,6 @@ def upgrade(old: Path, new: Path, /, *, as_json: Json = False) -> None:
     """
     from fieldcam.storage.store.format1_folder import carry_folder
 
-    narrate(f"Copying {old} to {new}.")
     conversion = carry_folder(old, new)
     carried, lost = +conversion.carried, +conversion.lost
     lines = [f"Carried {name}: {count}." for name, count in carried.items()]
