@@ -210,7 +210,7 @@ def check_target(path: Path, suffix: str, reason: str) -> None:
     """
     if path.suffix.lower() != suffix:
         raise InputError(f"{path} must end in {suffix}: {reason}.")
-    _check_name(path)
+    _check_path(path)
     if path.is_dir():
         raise InputError(f"{path} is a folder.")
     if not path.parent.is_dir():
@@ -239,7 +239,7 @@ def check_new_targets(paths: Iterable[Path], suffix: str, reason: str) -> None:
 
 def check_new_folder(path: Path) -> None:
     """Raise InputError unless `path` is an empty folder or one that can be created."""
-    _check_name(path)
+    _check_path(path)
     if os.path.lexists(path) and not _is_empty_folder(path):
         raise InputError(f"{path} already exists.", "Choose a new folder name.")
     if not path.absolute().parent.is_dir():
@@ -247,8 +247,10 @@ def check_new_folder(path: Path) -> None:
     _check_access(path)
 
 
-def _check_name(path: Path) -> None:
-    """Raise InputError for a name like `con.csv`, which Windows takes for a device."""
+def _check_path(path: Path) -> None:
+    """Raise InputError where a drive used to be, or for a name that Windows reserves."""
+    if system.is_on_absent_drive(path.absolute().parent):
+        raise InputError(f"{path} is on a drive that is not mounted.", "Plug in or mount it.")
     if problem := system.find_name_problem(path):
         raise InputError(f"Cannot write {path}. {problem}", "Choose another name or folder.")
 
@@ -273,7 +275,7 @@ def write_target(path: Path, content: bytes) -> None:
         InputError: If the path is invalid.
         StorageError: If the disk fails.
     """
-    _check_name(path)
+    _check_path(path)
     try:
         target = Path(os.path.realpath(path))
         if not target.parent.is_dir():
