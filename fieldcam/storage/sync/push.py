@@ -17,6 +17,7 @@ from fieldcam.storage.sync.layout import (
     LOG_FOLDER,
     OBJECT_FOLDER,
     RECEIPT_FOLDER,
+    LogName,
     ReceiptName,
     SeqRanges,
     get_object_path,
@@ -224,6 +225,8 @@ def push_folder(
                     state,
                     sent=frozenset(p for p, n in state.log_bytes.items() if sizes.get(p) == n),
                 )
+            if has_logs and isinstance(transport, FolderTransport):
+                _quarantine_replaced_logs(transport, state)
             arrived = _count_complete(captures, state) - before
             yield PushProgress(arrived, arrived)
         except TargetFullError as error:
@@ -236,6 +239,15 @@ def push_folder(
             # If this is interrupted too, the next sync lists the remote.
             save_if_used(data, state, arrived=bool(uploaded))
             record_verified(data, transport, uploaded)
+
+
+def _quarantine_replaced_logs(transport: FolderTransport, state: RemoteState) -> None:
+    """Move broken logs away once their entries have been sent again under other names."""
+    sent = state.seqs
+    for log in filter(None, map(LogName.parse, transport.list(LOG_FOLDER).keys() - state.sent)):
+        is_replaced = (log.device, log.first) in sent and (log.device, log.last) in sent
+        if is_replaced and not is_intact(transport.folder / log.path):
+            transport.quarantine(log.path)
 
 
 def _doubt_unverified(store: StoreReader, transport: Transport, state: RemoteState) -> RemoteState:
