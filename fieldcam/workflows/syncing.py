@@ -21,6 +21,7 @@ from fieldcam.storage.store.store import StoreReader, open_read_only
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.storage.sync import office
 from fieldcam.storage.sync.drives import (
+    find_format_1_folders,
     find_inboxes,
     find_sync_folders,
     is_known_folder,
@@ -216,13 +217,16 @@ def iter_remote_problems(remote: RemoteStatus) -> Iterator[str]:
 def list_inboxes(data: Path, text: str, warn: Callable[[str], None]) -> list[str]:
     """Return the addresses to ingest for what a user typed, which may be a whole drive.
 
-    `warn` receives a line on each further folder there that belongs to another office.
+    `warn` receives a line on each further folder there that is not read.
 
     Raises:
         FieldcamError: If the address is invalid, or nothing is there.
     """
     address = normalize_address(text)
     folders = find_inboxes(data, address)
+    for folder in find_format_1_folders(address):
+        if folder not in folders:
+            warn(f"Skipped {folder}, which is of fieldcam 0.4.0. Upgrade that laptop's data.")
     if not folders:
         return [normalize_existing_address(text)]
     foreign = set[Path]()

@@ -13,7 +13,10 @@ from fieldcam.errors import RemoteError, RemoteUnreachableError
 from fieldcam.storage.store.folder import MARKER_NAME, read_data_kind
 from fieldcam.storage.sync.layout import (
     LOG_FOLDER,
+    OBJECT_FOLDER,
+    OLD_LOG_FOLDER,
     RECEIPT_FOLDER,
+    REFUSED_FOLDER,
     REMOTE_ID_NAME,
     read_folder_id,
 )
@@ -25,6 +28,7 @@ MAX_SEARCHED_FOLDERS = 500
 """A large disk is searched only near its top, because the Start screen does so repeatedly."""
 _HIDDEN_PREFIXES = (".", "$")
 """The trash of each operating system is among these, and may hold a deleted sync folder."""
+_OWN_FOLDERS = LOG_FOLDER, OBJECT_FOLDER, OLD_LOG_FOLDER, RECEIPT_FOLDER, REFUSED_FOLDER
 
 
 def is_sync_folder(folder: Path) -> bool:
@@ -50,13 +54,26 @@ def find_sync_folders(data: Path, root: Path) -> list[Path]:
     kind = read_data_kind(data)
 
     def is_suitable(folder: Path) -> bool:
-        return is_sync_folder(folder) and (kind is None or peek_data_kind(folder) in (None, kind))
+        is_usable = is_sync_folder(folder) and not _is_format_1(folder)
+        return is_usable and (kind is None or peek_data_kind(folder) in (None, kind))
 
     def rank(folder: Path) -> tuple[bool, bool, Path]:
         has_receipts = any(folder.glob(f"{RECEIPT_FOLDER}/*/*.json"))
         return not has_receipts, not is_known_folder(data, folder), folder
 
     return sorted(filter(is_suitable, candidates), key=rank)
+
+
+def _is_format_1(folder: Path) -> bool:
+    has_old_logs = os.path.isdir(folder / OLD_LOG_FOLDER)  # noqa: PTH112 (it never raises)
+    return has_old_logs and is_sync_folder(folder) and peek_data_kind(folder) is None
+
+
+def find_format_1_folders(address: str) -> list[Path]:
+    """Return the sync folders of fieldcam 0.4.0 at an address, which this version cannot read."""
+    named = Path(address)
+    folders = islice(_iter_folders(named), MAX_SEARCHED_FOLDERS) if named.is_absolute() else ()
+    return list(filter(_is_format_1, folders))
 
 
 def find_known_folder(data: Path, root: Path) -> Path:
@@ -77,10 +94,13 @@ def _iter_folders(root: Path) -> Iterator[Path]:
         folder = waiting.popleft()
         yield folder
         with suppress(OSError), os.scandir(folder) as entries:
-            if not (is_sync_folder(folder) or (folder / MARKER_NAME).exists()):
-                shown = (entry for entry in entries if not entry.name.startswith(_HIDDEN_PREFIXES))
-                subfolders = (entry for entry in shown if entry.is_dir(follow_symlinks=False))
-                waiting.extend(sorted(map(Path, subfolders)))
+            if (folder / MARKER_NAME).exists():
+                continue
+            # A drive's root may be a sync folder, and still contain others.
+            own = _OWN_FOLDERS if is_sync_folder(folder) else ()
+            shown = (entry for entry in entries if not entry.name.startswith(_HIDDEN_PREFIXES))
+            subfolders = (Path(entry) for entry in shown if entry.is_dir(follow_symlinks=False))
+            waiting.extend(sorted(path for path in subfolders if path.name not in own))
 
 
 def resolve_drive(data: Path, address: str) -> str:
@@ -152,4 +172,9 @@ def explain_absence(target: str) -> RemoteError:
         return RemoteUnreachableError("It does not exist.", PLUG_IN_HINT)
     except OSError as error:
         return RemoteError(f"Cannot read {target}: {error.strerror}.", UNPLUGGED_HINT)
+    if is_sync_folder(Path(target)) and not read_folder_id(Path(target)):
+        return RemoteError(
+            f"{target} has lost its ID, probably because the drive was pulled too early.",
+            f"If it is your drive, repair it with `fieldcam sync {target}`.",
+        )
     return RemoteUnreachableError("This is not the folder used for earlier syncs.", PLUG_IN_HINT)

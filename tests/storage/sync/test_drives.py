@@ -5,6 +5,7 @@ import os
 import shlex
 from pathlib import Path
 from unittest.mock import Mock
+from uuid import uuid4
 
 import pytest
 from support.cli import Capture, run
@@ -153,3 +154,53 @@ def test_units_copy_only_to_a_drive_that_was_used_before(
     ports.plug_in("stick", ours)
     assert run(capsys, "--data", laptop.path, *arguments)[0] == ExitCode.OK
     assert images(root / "fieldcam") == images(laptop.path)
+
+
+def test_sync_folder_at_the_root_hides_no_other(
+    ports: Ports, laptop: Laptop, other: Laptop, tmp_path: Path, capsys: Capture
+) -> None:
+    stick = ports.plug_in("STICK")
+    laptop.send(stick)
+    other.send(stick / "orchard")
+    office = Office(tmp_path / "office")
+    office.admit(laptop, other)
+    assert run(capsys, "--data", office.path, "office", "ingest", stick)[0] == ExitCode.OK
+    assert images(office.path) == images(laptop.path) | images(other.path)
+
+
+def test_folder_of_format_1_is_passed_over(
+    ports: Ports, laptop: Laptop, tmp_path: Path, capsys: Capture
+) -> None:
+    stick = ports.plug_in("STICK")
+    (stick / "old/log").mkdir(parents=True)
+    (stick / "old/log/1.jsonl").write_text("{}")
+    (stick / "old/fieldcam-place").write_text(str(uuid4()))
+    assert run(capsys, "--data", laptop.path, "sync", stick / "new")[0] == ExitCode.OK
+    office = Office(tmp_path / "office")
+    office.admit(laptop)
+    code, _, err = run(capsys, "--data", office.path, "office", "ingest", stick)
+    assert code == ExitCode.OK and "old, which is of fieldcam 0.4.0" in err
+    assert images(office.path) == images(laptop.path)
+
+
+def test_one_sync_repairs_a_drive_whose_files_are_all_empty(
+    ports: Ports, laptop: Laptop, capsys: Capture
+) -> None:
+    folder = ports.plug_in("STICK") / "orchard"
+    laptop.send(folder)
+    for path in filter(Path.is_file, folder.rglob("*")):
+        path.write_bytes(b"")
+    laptop.walk(13)
+    code, _, err = run(capsys, "--data", laptop.path, "sync")
+    assert code != ExitCode.OK and f"`fieldcam sync {folder}`" in err
+    assert run(capsys, "--data", laptop.path, "sync", folder)[0] == ExitCode.OK
+    assert run(capsys, "verify", folder)[0] == ExitCode.OK
+
+
+def test_no_export_is_written_where_a_drive_used_to_be(
+    ports: Ports, laptop: Laptop, capsys: Capture
+) -> None:
+    ports.unplug(stick := ports.plug_in("STICK"))
+    code, _, err = run(capsys, "--data", laptop.path, "export", "csv", stick / "sizes.csv")
+    assert code != ExitCode.OK and "not mounted" in err
+    assert not any(stick.iterdir())
