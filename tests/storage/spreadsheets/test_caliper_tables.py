@@ -644,7 +644,7 @@ def test_fruitlets_not_seen_by_the_camera_round_trip(tmp_path: Path, seed: int) 
 
 
 def test_each_size_keeps_its_instrument_through_an_export(tmp_path: Path) -> None:
-    def list_sources(record: BlockRecord) -> list[str]:
+    def list_sources(record: BlockRecord) -> list[SizeSource | None]:
         return [seen.source for each in record.fruitlets for _, seen in each.seen_on]
 
     mixed = (

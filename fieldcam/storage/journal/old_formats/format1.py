@@ -169,7 +169,8 @@ class Conversion:
     def _carry_notes(self) -> None:
         captures = {row["id"]: row for row in self.rows["current_capture"]}
         for row in self.rows["current_note"]:
-            if (subject := self._ids.get(row["subject"])) in self._visits.values():
+            subject = self._ids.get(row["subject"])
+            if subject is not None and subject in self._visits.values():
                 self.append(events.VisitNoted(subject, row["text"]))
             elif subject is not None and row["subject"] in captures:
                 self.append(events.PhotoNoted(subject, row["text"]))
@@ -188,12 +189,14 @@ class Conversion:
 
 def _read_exposure(row: Row) -> Exposure:
     serials = row["left_serial"], row["right_serial"]
+    left_serial, right_serial = ("", "") if serials == _REPLAY_SERIALS else serials
     return Exposure(
         PixelFormat(row["pixel_format"]),
         datetime.fromisoformat(row["taken_at"]),
         row["left_timestamp_ns"],
         row["right_timestamp_ns"],
-        *(("", "") if serials == _REPLAY_SERIALS else serials),
+        left_serial,
+        right_serial,
         trigger_ordinal=row["trigger_ordinal"],
         simulated=bool(row["simulated"]),
     )
