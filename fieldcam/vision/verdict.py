@@ -37,6 +37,7 @@ from fieldcam.vision.calibration.drift import (
     TagMatch,
     compute_excess_size_error,
     compute_shared_size_error,
+    compute_tag_size_error,
     remove_size_bias,
     row_disagreement_px,
     tag_disparity_px,
@@ -299,7 +300,10 @@ def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Finding | 
         hint = _format_tag_size_hint(evidence.tag_size_error, evidence.tag_size_mm)
     if is_far_off or (rows_px > DRIFT_ROWS_PX and has_moved):
         return retake(ReasonCode.MISPAIRED, hint + _explain_mismatch(evidence))
-    if rows_px > BAD_DRIFT_ROWS_PX or excess_size_error > BAD_DRIFT_SIZE:
+    # The bleed is only an estimate, so the corners as they were found must show the drift too.
+    raw_error = compute_tag_size_error(match, evidence.calibration, evidence.tag_size_mm)
+    is_plain = compute_excess_size_error(raw_error) > DRIFT_SIZE
+    if rows_px > BAD_DRIFT_ROWS_PX or (excess_size_error > BAD_DRIFT_SIZE and is_plain):
         return retake(ReasonCode.CALIBRATION_DRIFT, hint + DRIFT_TEXT)
     if rows_px > DRIFT_ROWS_PX or excess_size_error > DRIFT_SIZE:
         return warn(ReasonCode.CALIBRATION_DRIFT, hint + DRIFT_TEXT)
