@@ -19,6 +19,9 @@ SAMPLES = Path(__file__).parents[2] / "samples" / "sheets"
 HARMLESS = SAMPLES / "harmless"
 ROWS = range(2, 352)
 """The rows of the control's fruitlets, five to a cluster and 70 to a tree."""
+TOO_WIDE = "wide_interval_too_late"
+CONTROL = TOO_WIDE, 97
+"""The control's interval, 78 to 118, just contains the usual target."""
 RED = PatternFill("solid", "FF0000")
 Edit = Callable[[Any], object]
 
@@ -65,16 +68,17 @@ def mark_with_x(sheet: Worksheet) -> None:
 
 @pytest.mark.parametrize("path", sorted(HARMLESS.iterdir()), ids=lambda path: path.stem)
 def test_harmless_sheet_gets_its_advice(path: Path) -> None:
-    assert advise(path) == ("hand_thin", 97)
+    assert advise(path) == CONTROL
+    assert advise(path, 70) == ("hand_thin", 97)
 
 
 @pytest.mark.parametrize(
     ("name", "target", "roles", "answered"),
     [
-        ("text-box-legend.xlsx", 80, {"text x": "unmeasured"}, ("on_target", 89)),
+        ("text-box-legend.xlsx", 80, {"text x": "unmeasured"}, (TOO_WIDE, 89)),
         ("prefilled-formulas.xlsx", 50, {"formula": "fallen"}, ("hand_thin", 76)),
         ("renumbered.csv", 80, {"fruit numbers": "ignore"}, ("hand_thin", 97)),
-        ("bold.ods", 80, {"bold": "ignore", "italic": "ignore"}, ("hand_thin", 97)),
+        ("bold.ods", 80, {"bold": "ignore", "italic": "ignore"}, CONTROL),
         ("status-codes.csv", 110, {"code D": "fallen", "code A": "ignore"}, ("do_not_thin", 90)),
     ],
 )
@@ -89,12 +93,13 @@ def test_colors_of_blank_cells_and_a_field_book_attribute_are_asked_about() -> N
     assert advise(SAMPLES / "colored-cells.xlsx", 110)[0] == "unread"
     path = SAMPLES / "field-book-attribute.csv"
     assert advise(path)[0] == "unread"
-    assert advise(path, block="Honeycrisp") == ("do_not_thin", 58)
+    assert advise(path, block="Honeycrisp") == (TOO_WIDE, 58)
 
 
 def test_content_that_changes_only_the_figures_gets_a_warning() -> None:
     table = fieldcam.read_calipers(SAMPLES / "status-codes.csv")
-    document = table.forecast(bloom_clusters=70, target=15).to_dict()
+    assert advise(SAMPLES / "status-codes.csv", 15)[0] == "unread"  # One reading gives 14 to 45.
+    document = table.forecast(bloom_clusters=70, target=10).to_dict()
     assert document["recommendation"]["code"] == "hand_thin" and not document["provisional"]
     assert "unread_figures" in [each["code"] for each in document["warnings"]]
     assert table.forecast().to_dict()["provisional"]
@@ -113,7 +118,7 @@ def test_content_that_changes_only_the_figures_gets_a_warning() -> None:
     ids=["note", "bloom", "position", "names", "every-fifth-row", "comment"],
 )
 def test_other_harmless_additions(tmp_path: Path, edit: Edit) -> None:
-    assert advise(edit_control(tmp_path, edit)) == ("hand_thin", 97)
+    assert advise(edit_control(tmp_path, edit)) == CONTROL
 
 
 @pytest.mark.parametrize(
@@ -134,7 +139,7 @@ def test_other_harmless_additions(tmp_path: Path, edit: Edit) -> None:
 def test_other_additions_that_single_out_many_sizes(tmp_path: Path, edit: Edit) -> None:
     path = edit_control(tmp_path, edit)
     assert advise(path)[0] == "unread"
-    assert advise(path, ignore_unread=True) == ("hand_thin", 97)
+    assert advise(path, ignore_unread=True) == CONTROL
 
 
 @pytest.mark.parametrize(
@@ -148,7 +153,7 @@ def test_other_additions_that_single_out_many_sizes(tmp_path: Path, edit: Edit) 
     ids=["page-header", "sheet", "heading", "constant"],
 )
 def test_legend_matters_only_if_there_are_marks(tmp_path: Path, edit: Edit) -> None:
-    assert advise(edit_control(tmp_path, edit))[0] == "hand_thin"
+    assert advise(edit_control(tmp_path, edit)) == CONTROL
     assert advise(edit_control(tmp_path, mark_with_x, edit))[0] == "unread"
     assert advise(edit_control(tmp_path, mark_with_x))[0] != "unread"
 

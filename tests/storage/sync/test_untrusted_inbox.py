@@ -44,7 +44,7 @@ def edit_event(of: str, **values: object) -> Callable[[Lines], object]:
 
 
 WHOLE: dict[str, tuple[Callable[[Lines], object], str]] = {
-    "another format": (edit_header(form=99), "another version of fieldcam"),
+    "another format": (edit_header(form=99), "a newer version of fieldcam"),
     "simulated images": (edit_header(data="simulated"), "cannot be mixed with"),
     "another device's entries": (edit_header(device="0" * 8), "not match its file name"),
     "a number twice": (edit_entry(seq=2), "not match its file name"),
