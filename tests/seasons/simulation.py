@@ -14,7 +14,7 @@ from support.sync import Office
 from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
 from fieldcam.storage.journal.entries import Statement
-from fieldcam.storage.journal.events import BlockCreated, SettingChanged, TagAssigned
+from fieldcam.storage.journal.events import BlockCreated, SettingChanged, TagAssigned, Unsprayed
 from fieldcam.types import Setting
 from fieldcam.vision.providers import PROVIDERS_VARIABLE
 from seasons.checks import check_folder, check_forecast, read_lists, read_table
@@ -106,6 +106,10 @@ def _run(
         if left and orchard.happens(Behavior.NEXT_DAY, 0.7):
             upgrade.today = next_day = day + timedelta(days=1)
             _work(orchard, crews, next_day, left, stick)
+
+    with crews[0].laptop.opened() as store:  # The forecast asks for the last spray.
+        store.append(Unsprayed(block))
+    _sync(crews, stick)
 
     office = Office(folder / "office")
     laptops = [crew.laptop for crew in crews]
