@@ -21,7 +21,7 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import DataKind
 
-_CAMERA_FILES = "calibrations/*", "camera.toml"
+_CAMERA_FILES = "calibrations/*/*", "camera.toml"
 
 
 def carry_folder(old: Path, new: Path) -> format1.Conversion:

@@ -210,3 +210,12 @@ def test_a_photo_that_cannot_be_copied_is_listed(tmp_path: Path, capsys: Capture
     next((old / "objects").rglob("*.pgm")).write_bytes(b"corrupted")
     out = run(capsys, "upgrade", old, tmp_path / "new")[1]
     assert "Carried photos: 2." in out and "missing or corrupted: 1." in out
+
+
+def test_the_calibrations_of_format_1_are_carried(tmp_path: Path, capsys: Capture) -> None:
+    old, new = unpack(tmp_path, 1), tmp_path / "new"
+    name = "calibrations/0001-2026-05-01/stereo.yml"
+    (old / name).parent.mkdir(parents=True)
+    (old / name).write_text("the calibration")
+    assert run(capsys, "upgrade", old, new)[0] == 0
+    assert (new / name).read_text() == "the calibration"
