@@ -216,7 +216,7 @@ def _find_record_faults(season: StoredSeason) -> Iterator[ForecastWarning]:
         yield ForecastWarning(WarningCode.CUT_LOG)
     yield from warn_of_count(WarningCode.UNKNOWN_RECORDS, season.unknown)
     if _has_decisive_conflict(season):
-        yield _warn_of_conflicts(season)
+        yield from _warn_of_conflicts(season)
 
 
 def check_scans(
@@ -227,8 +227,8 @@ def check_scans(
         season.captures[key].name for lists in clusters.values() for key in lists.unreadable
     ]
     yield from warn_of(WarningCode.CORRUPT_RESULTS, unreadable)
-    if season.conflicts and not _has_decisive_conflict(season):
-        yield _warn_of_conflicts(season)
+    if not _has_decisive_conflict(season):
+        yield from _warn_of_conflicts(season)
     mixed = [visit.day for visit in season.visits.values() if visit.is_partly_recalibrated]
     yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
 
@@ -239,9 +239,9 @@ def _has_decisive_conflict(season: StoredSeason) -> bool:
     return any(isinstance(conflict.claims[0].event, decisive) for conflict in season.conflicts)
 
 
-def _warn_of_conflicts(season: StoredSeason) -> ForecastWarning:
+def _warn_of_conflicts(season: StoredSeason) -> Iterator[ForecastWarning]:
     subjects = dict.fromkeys(conflict.subject for conflict in season.conflicts)
-    return ForecastWarning(WarningCode.CONFLICTS, tuple(subjects), len(subjects))
+    yield from warn_of(WarningCode.CONFLICTS, list(subjects))
 
 
 def check_lists(
