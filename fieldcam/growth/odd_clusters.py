@@ -26,8 +26,8 @@ CAUSES = (
 
 def find_odd_clusters(forecast: Forecast) -> set[int]:
     """Return the tags of the clusters that a warning among `CAUSES` is about."""
-    days = range(forecast.start.first.toordinal(), forecast.end.days[-1].toordinal() + 1)
-    disputed = {tag for tag, day in forecast.block.disputed if day.toordinal() in days}
+    first, last = forecast.start.first, forecast.end.days[-1]
+    disputed = {tag for tag, day in forecast.block.disputed if first <= day <= last}
     # A retagged cluster seems to have lost all its fruit. The fullest ones would matter most.
     retagged = _list_emptied(forecast)[: len(_find_new_tags(forecast))]
     return disputed.union(
