@@ -395,7 +395,7 @@ class Crew:
         own = self.orchard.clusters[tag_id]
         own_count = sum(self._identify(tag_id, day, row.number) in own for row in rows)
         if 2 * own_count > len(rows):
-            check.press(Control.CONFIRM)
+            check.press(Control.MATCH)
             return
         known = set(self.load_season().load_lists(tag_id).by_day)
         check.press(Control.EARLIER)

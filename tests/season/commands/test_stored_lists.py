@@ -261,7 +261,7 @@ def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) 
     ann.circle(4, OWN)
     assert ann.list_known_days() == [0] and ann.load(4).needs_check
     if lift == "answer":
-        ann.check(4).press(Control.CONFIRM, Control.CONFIRM)
+        ann.check(4).press(Control.MATCH, Control.CONFIRM)
     else:
         apply(ann.open(4), do(enter_count, TAG, to_date(4), 5))
     assert ann.list_known_days() == [0, 4] and not ann.load(4).needs_check

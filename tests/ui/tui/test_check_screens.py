@@ -145,8 +145,8 @@ def test_check_gives_way_to_aiming_unless_a_step_is_open(incomplete: Revisited) 
 
 @pytest.mark.parametrize(
     ("spheres", "takes_enter"),
-    [(later(ring()), True), (without(later(ring())), False), ([], False), (zigzag(), False)],
-    ids=["plain", "fall", "bare", "other cluster"],
+    [(later(ring()), True), (without(later(ring())), False), ([], False)],
+    ids=["plain", "fall", "bare"],
 )
 def test_enter_confirms_only_a_plain_list(
     cluster: Revisited, spheres: list[Sphere], takes_enter: bool
@@ -166,6 +166,20 @@ def test_enter_confirms_only_a_plain_list(
     cluster.photograph(cluster.visit, spheres, TURNED)
     drive(SMALL, script)
     assert cluster.state.fruitlets.is_changed
+
+
+def test_keys_that_confirm_never_join_unlike_clusters(cluster: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(cluster))
+        await driven.press("enter", "y")
+        assert not driven.walk.asked
+        await driven.press("equals_sign")
+        await run_requests(driven, cluster)
+
+    cluster.photograph(cluster.visit, zigzag(), TURNED)
+    assert cluster.state.fruitlets.is_link_in_doubt
+    drive(SMALL, script)
+    assert not cluster.state.fruitlets.is_link_in_doubt
 
 
 @pytest.mark.parametrize(

@@ -280,7 +280,7 @@ def test_falls_lapse_with_the_retake_of_a_confirmed_list(made: StoredWalk) -> No
     scan(made, 0, ring())
     visit = scan(made, 4, zigzag(), [0])
     check = open_check(visit)
-    check.press(Control.CONFIRM, Control.CONFIRM)
+    check.press(Control.MATCH, Control.CONFIRM)
     assert visit.now.load_list(TAG).count(Presence.FALLEN)
     check.press(Control.REOPEN)
     apply(visit, do(retake), is_approved=True)
@@ -373,13 +373,14 @@ def test_both_pictures_come_before_any_confirmation(made: StoredWalk, is_same: b
     open_check(scan(made, 0, ring())).press(Control.CONFIRM)
     check = open_check(scan(made, 4, zigzag()))
     view = check.view
-    answer = view.find_action(Control.CONFIRM)
+    answer = view.find_action(Control.MATCH)
     assert answer and answer.label == "Same cluster" and not answer.takes_enter
+    assert view.find_action(Control.CONFIRM) is None and view.main[0] is not answer
     assert view.earlier is not None and check.listed.needs_check
     assert not (list_rates(check.listed) or check.listed.count(Presence.FALLEN))
     assert check.listed.may_be_bare
 
-    check.press(Control.CONFIRM if is_same else Control.EARLIER, Control.CONFIRM)
+    check.press(Control.MATCH if is_same else Control.EARLIER, Control.CONFIRM)
     listed = check.listed
     assert (listed.outcome, listed.next_step) == (ScanOutcome.MEASURED, NextStep.DONE)
     assert bool(listed.count(Presence.FALLEN)) == is_same

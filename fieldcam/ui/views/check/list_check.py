@@ -254,12 +254,13 @@ class ListCheck:
         wrong = partial(self._send, checks.mark_other_cluster, shown)
         is_after_bare = listed.ambiguity is Ambiguity.AFTER_BARE
         answers = [
-            Action(Control.CONFIRM, "Not bare" if is_after_bare else "Same cluster", same),
-            Action(Control.BARE, "It is bare", partial(self._send, checks.call_bare, shown)),
             Action(Control.DENY, text.format_wrong(shown.day), partial(wrong, shown.day)),
+            Action(Control.BARE, "It is bare", partial(self._send, checks.call_bare, shown)),
         ]
         if (day := listed.compared_with) is not None and not is_after_bare:
             answers.append(Action(Control.EARLIER, text.format_wrong(day), partial(wrong, day)))
+        # This answer makes rates, so it has neither the key nor the place that confirms by habit.
+        answers.append(Action(Control.MATCH, "Not bare" if is_after_bare else "Same cluster", same))
         band = Band(Tone.ASK, "? SAME CLUSTER", text.format_reason(listed))
         return replace(self._browser.compare(view), band=band, main=tuple(answers))
 
