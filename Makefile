@@ -48,7 +48,7 @@ test-integration: $(VENV)/.test-ready ## Run the slower tests
 	$(PYTEST) -m 'integration and not workflow and not slow' $(PYTEST_ARGS)
 
 test-export: $(VENV)/.export-ready ## Test the training code (installs PyTorch, 5 GB)
-	$(BIN)/mypy export $(wildcard tests/export/*.py)
+	$(BIN)/mypy export
 	$(BIN)/python -m pytest -m export $(PYTEST_ARGS)
 
 # pyproject.toml lists the markers.
