@@ -53,8 +53,8 @@ for path in sorted(Path("visits").glob("*/*_left.png")):
 lists = {}
 for tag_id, views_by_day in views.items():
     scans = [ScanInput(day, tuple(day_views)) for day, day_views in views_by_day.items()]
-    tracking = track_fruitlets(scans, Association.PAPER)  # III-G: association by ICP
-    lists[tag_id] = list_visits(tracking)  # III-G: the larger size of a day, and the growth rates
+    stored = track_fruitlets(scans, Association.PAPER)  # III-G: association by ICP
+    lists[tag_id] = list_visits(stored)  # III-G: the larger size of a day, and the growth rates
 
 forecast = compute_forecast(build_block_record("Example", lists))  # III-G: Fruitlet Growth Model
 print(f"Predicted fruit set: {forecast.set_pct:.0f}%, from {len(lists)} clusters.")

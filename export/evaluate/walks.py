@@ -30,6 +30,7 @@ from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import AnalysisResult, DataKind, Detection, EntryId, StereoPair
+from fieldcam.types.checked_lists import UNTOUCHED
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
@@ -149,7 +150,9 @@ class ClusterWalk:
     def load_cluster(self) -> PassedCluster:
         """Return the scans as the app has them. A day without a view gives an empty scan."""
         plan = self.block.clusters[self.index]
-        stored = {scan.day: scan for scan in self._season.load_scans(plan.tag_id)}
+        # Their lists are left out, because today's tracker is to be judged.
+        loaded = self._season.load_scans(plan.tag_id)
+        stored = {scan.day: replace(scan, stored=UNTOUCHED) for scan in loaded}
         scans = (stored.get(day, ScanInput(day, ())) for day in map(to_visit_date, DAYS))
         truths = {key: truth for loop in self.load_loops() for key, truth in loop.truths.items()}
         return PassedCluster(plan, tuple(scans), truths)

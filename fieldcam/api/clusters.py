@@ -163,9 +163,9 @@ class Scan:
     def include(self, view: int, at: Sequence[float]) -> Record | None:
         """Put the fruit at a pixel, or between two edges, on the list.
 
-        A fruit that was detected there joins with all of its views, and the others are judged
-        again, so one call may replace a neighbor's fruit. Any other fruit is measured. A size from
-        two edges replaces those of the other views. A phone's scan lists it without a size.
+        A fruit that was detected there joins with all of its views, and any other is measured. A
+        size from two edges replaces those of the other views. A phone's scan lists it without a
+        size. The other fruitlets stay as they are.
 
         Args:
             view: The view, counted from 0 in the order of `add`.
@@ -196,6 +196,17 @@ class Scan:
             outline = Outline(photo.id, fruit, is_circle=is_circle)
             self._editable, number = self._editable.add_outline(outline, number)
         return next((row for row in self.to_records() if row["number"] == number), None)
+
+    def choose_cluster(self, number: int) -> None:
+        """List the cluster of an included fruit, in place of the neighbor that the camera chose.
+
+        Raises:
+            InputError: If no view shows a fruitlet with that number.
+        """
+        row = self._listed.find(check_count("number", number) or 0)
+        if row is None or not row.refs:
+            raise InputError(f"No view shows a fruitlet with the number {number}.")
+        self._editable = self._editable.choose_cluster(row.number)
 
     def exclude(self, number: int) -> None:
         """Take the fruit with a number off the list. One of the last visit is then missing.

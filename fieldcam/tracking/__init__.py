@@ -1,5 +1,6 @@
 """Sizes to fruitlet lists: following a cluster's fruitlets across views and across visits.
 
-Read `tracker.py` first. `fusion.py` combines one visit's views, and `listing.py` turns the tracks
-into a visit's list and its next step. All of it takes and returns plain values.
+Read `tracker.py` first, which proposes a scan's list. `fusion.py` combines one visit's views,
+`editing.py` has a person's corrections, and `listing.py` reads the stored lists. All of it takes
+and returns plain values.
 """

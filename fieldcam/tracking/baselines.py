@@ -13,20 +13,23 @@ from datetime import date
 from itertools import count
 
 import numpy as np
+from msgspec.structs import replace
 from scipy.optimize import linear_sum_assignment
 from scipy.spatial import cKDTree
 
+from fieldcam.tracking.sheets import apply_entry
 from fieldcam.tracking.tracks import (
     F64,
     Association,
     ScanInput,
     SizeRule,
-    Track,
-    TrackedVisit,
     View,
     combine_views,
+    locate_refs,
 )
-from fieldcam.types import Detection, DetectionRef
+from fieldcam.types import Detection, DetectionRef, Presence
+from fieldcam.types.checked_lists import Review, StoredList, StoredRow
+from fieldcam.types.fruitlet_lists import ScanOutcome
 
 GATE_MM = 10.0
 ICP_RADII_MM = (30.0, 3.0)
@@ -36,42 +39,54 @@ ICP_TOLERANCE = 1e-6
 MIN_POINTS = 3
 
 
-def track_by_baseline(
-    visits: Sequence[ScanInput], method: Association, rule: SizeRule
-) -> tuple[Track, ...]:
-    """Track a cluster with one of the methods that the default one is compared with.
+def apply_baseline(
+    scans: Sequence[ScanInput], method: Association, rule: SizeRule
+) -> dict[date, StoredList]:
+    """List a cluster's fruitlets with one of the methods that the default one is compared with.
 
     Each visit's fullest view, which shows the most fruitlets, is matched to that of the visit
     before. The visit's other views are then matched to its fullest view.
 
     Args:
-        visits: The cluster's scans in date order.
+        scans: The cluster's scans in date order. Each keeps the outcome of its list, if it has one.
         method: PAPER for the paper's method. Any other value matches by size rank.
         rule: How to combine a fruitlet's sizes in the views of one visit.
-
-    Returns:
-        The tracks. A track has no entry for a visit that did not find its fruitlet.
     """
     new_numbers = count(1)
     anchors: dict[Detection, int] = {}  # The numbers in the latest visit's fullest view.
-    by_number: dict[int, dict[date, list[tuple[View, Detection]]]] = {}
-    for visit in visits:
-        views = [view for view in visit.views if _list_located(view)]
-        if not views:
-            continue
-        fullest, *others = sorted(views, key=lambda view: -len(_list_located(view)))
-        anchors = _number_fruitlets(fullest, anchors, method, new_numbers)
-        numbered = {fullest: anchors}
-        for view in others:
-            numbered[view] = _number_fruitlets(view, anchors, method, new_numbers)
-        for view, numbers in numbered.items():
+    rows: dict[int, StoredRow] = {}
+    lists: dict[date, StoredList] = {}
+    for scan in scans:
+        rows = {number: _mark_missing(row) for number, row in rows.items()}
+        by_number: dict[int, list[tuple[View, Detection]]] = {}
+        views = sorted(
+            filter(_list_located, scan.views), key=lambda view: -len(_list_located(view))
+        )
+        for view in views:
+            numbers = _number_fruitlets(view, anchors, method, new_numbers)
+            anchors = numbers if view is views[0] else anchors
             for fruitlet, number in numbers.items():
-                by_day = by_number.setdefault(number, {})
-                by_day.setdefault(visit.day, []).append((view, fruitlet))
-    return tuple(
-        Track(number, {day: _combine(detections, rule) for day, detections in by_day.items()})
-        for number, by_day in by_number.items()
-    )
+                by_number.setdefault(number, []).append((view, fruitlet))
+        rows |= {number: _combine(number, seen, rule) for number, seen in by_number.items()}
+        shown = {
+            at: row.number for stored in lists.values() for row in stored.rows for at in row.pixels
+        }
+        for entry in scan.entries:
+            number = next(filter(None, map(shown.get, reversed(entry.earlier))), entry.number)
+            rows[number] = apply_entry(StoredRow(number), entry)
+        review = Review(ScanOutcome.MEASURED, source=scan.source, is_complete=scan.is_complete)
+        if scan.stored.measured_on is not None:
+            review = replace(review, outcome=scan.stored.review.outcome)
+        if scan.source.is_camera:
+            unaided = scan.stored.review.unaided if scan.is_touched else None
+            review = replace(review, unaided=unaided or len(by_number))
+        lists[scan.day] = StoredList(rows=tuple(rows.values()), review=review)
+    return lists
+
+
+def _mark_missing(row: StoredRow) -> StoredRow:
+    has_fallen = row.presence is Presence.FALLEN
+    return StoredRow(row.number, presence=Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
 
 
 def _number_fruitlets(
@@ -96,10 +111,12 @@ def _list_located(view: View) -> list[Detection]:
     return sorted(placed, key=lambda detection: -(detection.diameter_mm or 0.0))
 
 
-def _combine(detections: Sequence[tuple[View, Detection]], rule: SizeRule) -> TrackedVisit:
-    """Combine a fruitlet's detections in one visit's views into its entry for that visit."""
-    refs = tuple(DetectionRef(view.id, fruitlet.id) for view, fruitlet in detections)
-    return TrackedVisit(combine_views((fruitlet for _, fruitlet in detections), rule), refs)
+def _combine(number: int, seen: Sequence[tuple[View, Detection]], rule: SizeRule) -> StoredRow:
+    """Combine a fruitlet's detections in one visit's views into its row."""
+    views, fruitlets = zip(*seen, strict=True)
+    refs = [DetectionRef(view.id, fruitlet.id) for view, fruitlet in seen]
+    row = StoredRow(number, locate_refs(views, refs), detections=tuple(k.id for k in fruitlets))
+    return row.with_size(combine_views(fruitlets, rule))
 
 
 def match_by_paper(

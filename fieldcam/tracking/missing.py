@@ -5,16 +5,15 @@ be occluded. Where a view shows the background, it would have been detected. The
 views is combined by Bayes' rule, and the operator's answer overrides it.
 """
 
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
-from datetime import date
+from dataclasses import dataclass
+from typing import Self
 
 import numpy as np
 
 from fieldcam.tracking.reconstruction import MIN_SEPARATION, Reconstruction
-from fieldcam.tracking.tracks import F64, TrackedVisit
+from fieldcam.tracking.tracks import F64
 from fieldcam.tracking.visibility import estimate_miss_probability, measure_visible_fraction
-from fieldcam.types import Answer, Presence
+from fieldcam.types.checked_lists import Place
 
 POSITION_SAMPLES = 96
 MIN_MISS_PROBABILITY = 0.01
@@ -34,6 +33,17 @@ class PositionEstimate:
     covariance_mm2: F64
     """(3, 3)"""
     diameter_mm: float
+
+    @classmethod
+    def from_place(cls, place: Place) -> Self:
+        """Return the estimate that a list has stored."""
+        return cls(np.array(place.center_mm), np.array(place.covariance_mm2), place.diameter_mm)
+
+    def to_place(self) -> Place:
+        """Return the estimate as a list stores it, rounded far below its error."""
+        x, y, z = self.center_mm.round(3).tolist()
+        first, second, third = ((a, b, c) for a, b, c in self.covariance_mm2.round(4).tolist())
+        return Place((x, y, z), (first, second, third), round(self.diameter_mm, 3))
 
 
 def estimate_occlusion_probability(
@@ -87,24 +97,3 @@ def update_fall_probability(before: float, miss_probability: float) -> float:
     """
     prior = before + (1 - before) * FALL_PER_VISIT
     return prior / (prior + (1 - prior) * miss_probability)
-
-
-def mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]:
-    """Return a fruitlet's visits, with its absences marked as fallen from the day of its fall.
-
-    It cannot have fallen before it was last seen. After that, the operator's answer decides, or
-    else a high fall probability. It then stays fallen until an answer says otherwise.
-    """
-    last_seen = max((day for day, visit in visits.items() if visit.is_present), default=None)
-    marked = dict(visits)
-    has_fallen = False
-    for day, visit in visits.items():
-        if last_seen is not None and day <= last_seen:
-            has_fallen = False
-        elif visit.answer is not None:
-            has_fallen = visit.answer is Answer.FALLEN
-        elif visit.fall_probability >= MIN_FALLEN_PROBABILITY:
-            has_fallen = True
-        if has_fallen:
-            marked[day] = replace(visit, sighting=replace(visit.sighting, presence=Presence.FALLEN))
-    return marked

@@ -29,7 +29,7 @@ from fieldcam.tracking.tracks import (
 )
 from fieldcam.tracking.visibility import estimate_miss_probability
 from fieldcam.types import Detection, DetectionRef, Flag, Sighting, TagPose
-from fieldcam.types.checked_lists import CheckedRow
+from fieldcam.types.checked_lists import Author, StoredRow
 from fieldcam.types.pass_results import OutlineRef, PassFruit
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 
@@ -396,7 +396,7 @@ def _find_landmark_at(
 
 def locate_rows(
     reconstruction: Reconstruction, scan: ScanInput
-) -> tuple[Reconstruction, dict[Landmark, CheckedRow]]:
+) -> tuple[Reconstruction, dict[Landmark, StoredRow]]:
     """Find the rows of a scan's stored list among the landmarks of its fused views.
 
     Each row keeps its own detections, even if fusion now groups them differently, and gains the
@@ -406,9 +406,9 @@ def locate_rows(
         The reconstruction with one landmark for each row, without the removed fruit, and with the
         added fruit as `stated`; and the row of each of those landmarks.
     """
-    rows = scan.checked.rows
+    rows = scan.stored.rows
     owners = {ref: row for row in rows for ref in find_refs(scan.views, row.pixels)}
-    groups: dict[CheckedRow | Landmark, list[LandmarkObservation]] = {}
+    groups: dict[StoredRow | Landmark, list[LandmarkObservation]] = {}
     for landmark in reconstruction.landmarks:
         votes = Counter(owners[ref] for ref in landmark.refs if ref in owners)
         kept = [seen for seen in landmark.observations if not seen.is_removed]
@@ -425,9 +425,10 @@ def locate_rows(
     for owner, observations in groups.items():
         known = unchanged.get(tuple(observations))
         landmarks.append(known or make_landmark(observations, dict(reconstruction.poses)))
-        if isinstance(owner, CheckedRow):
+        if isinstance(owner, StoredRow):
             located[landmarks[-1]] = owner
-    stated = frozenset(landmark for landmark, row in located.items() if row.is_added)
+    added = (landmark for landmark, row in located.items() if row.made_by is Author.PERSON)
+    stated = frozenset(added)
     # An unchanged reconstruction keeps its cached properties.
     if stated or tuple(landmarks) != reconstruction.landmarks:
         reconstruction = replace(reconstruction, landmarks=tuple(landmarks), stated=stated)

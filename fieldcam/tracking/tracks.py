@@ -30,11 +30,12 @@ from fieldcam.types import (
 )
 from fieldcam.types.checked_lists import (
     UNTOUCHED,
-    CheckedList,
     Confirmation,
     Outline,
     PixelRef,
     Pixels,
+    StoredList,
+    StoredRow,
 )
 from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
 from fieldcam.types.pass_results import FittedView
@@ -159,6 +160,8 @@ class View:
     """The outlines that are circles which the operator fitted to a fruit's edges."""
     original: "View | None" = None
     """The view without the operator's corrections, if it has any."""
+    analysis: str = ""
+    """What tells this result from others of the capture, such as the name of its file."""
 
     @classmethod
     def from_part(cls, key: str, part: FittedView) -> Self:
@@ -187,13 +190,13 @@ class View:
         """The view as the analysis gave it."""
         return self.original or self
 
-    def with_list(self, checked: CheckedList) -> "View":
+    def with_list(self, stored: StoredList) -> "View":
         """Return the view with the outlines and the removals of a list, and of no other."""
-        view = self.with_outlines(checked.outlines)
-        removed = set(find_refs([view], checked.removed_pixels))
+        view = self.with_outlines(stored.outlines)
+        removed = set(find_refs([view], stored.removed_pixels))
         if not removed:
             return view
-        for row in checked.rows:
+        for row in stored.rows:
             removed.difference_update(find_refs([view], row.pixels))
         struck_out = frozenset(ref.detection for ref in removed)
         return replace(view, struck_out=struck_out, original=self.unaided)
@@ -294,7 +297,8 @@ class ScanInput:
 
     day: date
     views: tuple[View, ...]
-    checked: CheckedList = UNTOUCHED
+    stored: StoredList = UNTOUCHED
+    """Its list so far, which the tracker completes."""
     entries: tuple[SheetEntry, ...] = ()
     """One for each number. A scan with views has none."""
     is_sheet: bool = False
@@ -312,25 +316,25 @@ class ScanInput:
     contradicting_views: int = 0
     """The number of later views that were left out, because they show other fruit."""
 
-    def with_list(self, checked: CheckedList) -> Self:
+    def with_list(self, stored: StoredList) -> Self:
         """Return the scan with another list, whose outlines and removals its views show."""
-        views = tuple(view.with_list(checked) for view in self.views)
-        return replace(self, views=views, checked=checked)
+        views = tuple(view.with_list(stored) for view in self.views)
+        return replace(self, views=views, stored=stored)
 
     @property
     def is_touched(self) -> bool:
-        """Whether a person has stored its list."""
-        return bool(self.checked.views)
+        """Whether a person has edited its list."""
+        return bool(self.stored.views)
 
     @property
     def is_bare(self) -> bool:
         """Whether a person said that the cluster has no fruit, and has accepted none since."""
-        return self.checked.is_bare or (self.is_called_bare and not self.checked.accepts_gain)
+        return self.stored.is_bare or (self.is_called_bare and not self.stored.accepts_gain)
 
     @property
     def is_complete(self) -> bool:
         """Whether a person said that the cluster has no fruit beyond that on the list."""
-        return self.is_bare or self.checked.confirmation is Confirmation.COMPLETE
+        return self.is_bare or self.stored.confirmation is Confirmation.COMPLETE
 
     @property
     def source(self) -> SizeSource:
@@ -341,52 +345,24 @@ class ScanInput:
         return SizeSource.PHONE if sources == {SizeSource.PHONE} else SizeSource.CAMERA
 
 
-@dataclass(frozen=True, slots=True)
-class TrackedVisit:
-    """One fruitlet's size, presence and detections on one visit."""
-
-    sighting: Sighting
-    refs: tuple[DetectionRef, ...] = ()
-    """The fruitlet in each of the visit's views that shows it."""
-    entry_number: int | None = None
-    is_fall_stated: bool = False
-    """Both as in `ListedFruitlet`."""
-    fall_probability: float = 0.0
-    """The probability that it has fallen, judging by the views alone."""
-    answer: Answer | None = None
-    is_matched: bool = False
-    """Whether a person said which earlier fruitlet it is, or that it is new."""
-    is_gained: bool = False
-    """As in `ListedFruitlet`."""
-
-    @classmethod
-    def from_entry(cls, entry: SheetEntry, confidence: float = 1.0) -> Self:
-        """Return the visit of a caliper entry, given the probability that it names this fruit."""
-        sighting = Sighting(Presence.NOT_SEEN, confidence=confidence)
-        if entry.diameter_mm is not None:
-            source = SizeSource.CALIPERS
-            sighting = Sighting(Presence.SIZED, entry.diameter_mm, confidence, source=source)
-        return cls(sighting, entry_number=entry.number, answer=entry.answer)
-
-    @property
-    def is_present(self) -> bool:
-        """Whether the fruitlet was seen on the tree."""
-        return self.sighting.is_present
-
-
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class Track:
-    """One fruitlet of a cluster, tracked across visits."""
+    """One fruitlet of a cluster, with its row on each list since it first appeared."""
 
     number: int
     """The fruitlet's name on all screens and reports."""
-    visits: dict[date, TrackedVisit]
-    """An entry for every visit of the cluster since the fruitlet first appeared, in date order."""
+    visits: dict[date, StoredRow] = field(default_factory=dict)
+    """In date order."""
 
     @property
     def refs(self) -> list[DetectionRef]:
         """All of its detections, oldest first."""
-        return [ref for visit in self.visits.values() for ref in visit.refs]
+        return [ref for row in self.visits.values() for ref in row.refs]
+
+    @property
+    def last(self) -> StoredRow | None:
+        """Its latest row, or None if it is new."""
+        return next(reversed(self.visits.values()), None)
 
 
 def build_block_record(

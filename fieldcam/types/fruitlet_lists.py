@@ -82,7 +82,7 @@ class Ambiguity(StrEnum):
 
 
 class Disagreement(StrEnum):
-    """What contradicts a person's statement. The list still counts, but needs a check."""
+    """What contradicts a stored list. The list still counts, but needs a check."""
 
     CONFLICT = "conflict"
     """Two people changed the list or its views without knowing of each other."""
@@ -100,11 +100,13 @@ class Disagreement(StrEnum):
     """It has fruit that an earlier list ruled out, by a confirmation at the tree or a removal."""
     CALIPERS = "calipers"
     """An entry of its caliper sheet cannot be tied to the fruit of the earlier photos."""
+    EARLIER_CHANGED = "earlier_changed"
+    """An earlier list has gained a fruitlet since, or has lost one to which a row was linked."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class DetectionRef:
-    """One detection in a view's current result. It is never stored, because results change."""
+    """One detection in a view's current result. A statement names its pixel instead."""
 
     view: EntryId
     """The capture's ID."""
@@ -146,6 +148,8 @@ class ListedFruitlet:
 
     It differs from `number` only if an earlier list has been renumbered since.
     """
+    is_added: bool = False
+    """Whether a person put it on the list."""
     is_fall_stated: bool = False
     """Whether a person who confirmed the list said that it fell."""
     is_gained: bool = False
@@ -211,7 +215,7 @@ class FruitletList:
     best_view: EntryId | None = None
     """The usable view that shows most of the cluster, or None if there is none."""
     is_changed: bool = False
-    """Whether a person has edited it, so that it is stored."""
+    """Whether a person has edited it."""
     is_confirmed: bool = False
     """Whether a person has confirmed its members and nothing disagrees, which locks them."""
     is_complete: bool = False

@@ -24,7 +24,7 @@ from fieldcam.season.queries.export import list_accepted_captures, load_reviewed
 from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.journal.events import ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
-from fieldcam.types.checked_lists import CheckedRow
+from fieldcam.types.checked_lists import StoredRow
 from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration
@@ -149,7 +149,7 @@ def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
                 checked = open_list(visit, tag_id, day).reopen().scan.checked
                 assert listed.used
                 removed = msgspec.structs.replace(
-                    checked, removed=(CheckedRow(pixels=checked.unlisted),)
+                    checked, removed=(StoredRow(pixels=checked.unlisted),)
                 )
                 store.append(ListStored(visit.id, tag_id, removed, "removed"))
     after = load()

@@ -18,8 +18,9 @@ from export.evaluate.paper.scores import (
     score_results,
     summarize_times,
 )
-from fieldcam.tracking.tracks import Association, Track, TrackedVisit
-from fieldcam.types import BlockRecord, DetectionRef, Presence, Sighting
+from fieldcam.tracking.tracks import Association, Track
+from fieldcam.types import BlockRecord, Presence, Sighting
+from fieldcam.types.checked_lists import StoredRow
 
 NAN = float("nan")
 GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]})
@@ -27,13 +28,14 @@ GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]
 
 def tracked(number: int, *visits: tuple[int, list[tuple[str, int]] | Presence]) -> Track:
     """Build a track from each day's (result, fruitlet) pairs or presence state."""
-    found: dict[date, TrackedVisit] = {}
+    found: dict[date, StoredRow] = {}
     for on, what in visits:
         if isinstance(what, Presence):
-            found[day(on)] = TrackedVisit(Sighting(what), ())
+            found[day(on)] = StoredRow(presence=what)
         else:
-            places = tuple(DetectionRef(*place) for place in what)
-            found[day(on)] = TrackedVisit(Sighting(Presence.SIZED, 9.0), places)
+            pixels = tuple((view, (0, 0)) for view, _ in what)
+            row = StoredRow(pixels=pixels, detections=tuple(detection for _, detection in what))
+            found[day(on)] = row.with_size(Sighting(Presence.SIZED, 9.0))
     return Track(number, found)
 
 

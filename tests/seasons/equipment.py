@@ -225,11 +225,11 @@ class OrchardRecorder(OrchardPhone):
         monkeypatch.setattr(PassExtractor, "_read_stereo_recording", read)
         (self.folder / "camera.yml").write_bytes(format_rectified_calibration(CAMERA))
 
-    def request(self, *sources: Path, **options: Any) -> ImportRequest:  # noqa: ANN401
+    def request(self, *sources: Path, **options: Any) -> ImportRequest:
         request = super().request(*sources, **options)
         return replace(request, is_phone=False, calibration=self.folder / "camera.yml")
 
-    def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:  # noqa: ANN401
+    def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:
         for item in super()._decode(function, path, *arguments):
             if isinstance(item, VideoInfo):
                 item = replace(item, frame_px=(2 * CAMERA.width_px, CAMERA.height_px))

@@ -108,7 +108,7 @@ class Stick:
         Office(self._folder / "stranger").ingest(folder)
         may_end = threading.Event()
 
-        def sync_slowly(*arguments: Any, **options: Any) -> syncing.SyncResult:  # noqa: ANN401
+        def sync_slowly(*arguments: Any, **options: Any) -> syncing.SyncResult:
             may_end.wait()
             return syncing.sync_to_remote(*arguments, **options)
 

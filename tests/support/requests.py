@@ -115,11 +115,12 @@ def one_more() -> Request:
 
 
 def choose_other_cluster(visit: OpenVisit, shown: ShownList) -> str:
-    """Add a fruit that a scan's only photo does not list, however far away it is."""
+    """List the cluster of a fruit that a scan's only photo leaves out, however far away it is."""
     editable = open_list(visit, shown.tag_id, shown.day)
     (view,) = editable.scan.views
     other = next(fruitlet for fruitlet in view.fruitlets if not fruitlet.in_target)
     edited = editable.include([DetectionRef(view.id, other.id)])
+    edited = edited.choose_cluster(editable.listed.next_number)
     return store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
 
 

@@ -22,7 +22,7 @@ from support.paper_association import associate
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.alignment import MotionPrior, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
-from fieldcam.tracking.listing import list_visits
+from fieldcam.tracking.listing import collect_tracks, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, View, build_block_record
 from fieldcam.types import DetectionRef, Presence
@@ -58,7 +58,7 @@ def test_lost_and_new_fruitlet_count_once_in_the_block_record() -> None:
     leaf = Pose(leaf_mm={"from": 0.0, "to": 60.0})
     second = made_visit(2, made_view("b", [*later(ring(without=1)), new], leaf))
     tracking = track_fruitlets([made_scan(0, ring()), second])
-    assert {(1, 1, 1), (9,)} < set(list_track_ids(tracking.tracks))
+    assert {(1, 1, 1), (9,)} < set(list_track_ids(collect_tracks(tracking)))
     record = build_block_record("North", {17: list_visits(tracking)})
     sightings = {each.fruitlet: each.sightings for each in record.fruitlets}
     assert sorted(sightings) == list("124567")
@@ -75,7 +75,9 @@ def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> 
     found = list_track_ids(track(made_scan(0, aside, 0), made_visit(2, view)))
     assert sorted(found) == [(k, k) for k in range(6)]
     editable = edit_last(made_scan(0, aside, 0), made_visit(2, view))
-    rows = editable.include([DetectionRef("b", 10)]).listed.fruitlets
+    added = editable.include([DetectionRef("b", 10)])
+    assert added.listed.fruitlets[:6] == editable.listed.fruitlets
+    rows = added.choose_cluster(7).listed.fruitlets
     assert {row.refs[0].detection for row in rows if row.refs} == {10, 11, 12}
 
 
@@ -121,7 +123,7 @@ def test_track_bridges_a_visit_that_misses_the_fruitlet() -> None:
 @pytest.mark.parametrize("counts", [(0, 3), (3, 0), (0, 0), (1, 1)])
 def test_empty_captures_are_handled(method: Association, counts: tuple[int, int]) -> None:
     views = [made_view(name, ring()[:n]) for name, n in zip("ab", counts, strict=True)]
-    tracks = track_fruitlets([made_visit(0, views[0]), made_visit(2, views[1])], method).tracks
+    tracks = track(made_visit(0, views[0]), made_visit(2, views[1]), method=method)
     assert sum(len(f) for f in list_track_ids(tracks)) == sum(counts)
 
 

@@ -19,7 +19,6 @@ from support.factories.clusters import (
 )
 
 from fieldcam.tracking.missing import update_fall_probability
-from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, Track
 from fieldcam.types import Presence
 
@@ -167,6 +166,5 @@ def test_new_fruitlet_keeps_a_missing_one_from_counting_as_fallen() -> None:
     presences = []
     for spheres in (rest, [*rest, stranger]):
         second = made_scan(2, spheres)
-        tracks = track_fruitlets([first, second]).tracks
-        presences.append({track.visits[second.day].sighting.presence for track in tracks})
+        presences.append({each.visits[second.day].presence for each in track(first, second)})
     assert [Presence.FALLEN in each for each in presences] == [True, False]

@@ -124,13 +124,13 @@ def test_size_rule_defaults_to_that_of_the_method(
     method: Association, rule: SizeRule | None, size_mm: float
 ) -> None:
     views = made_scan(0, ring([8.0]), 0).views + made_scan(0, ring([8.2]), 20).views
-    (found,) = track_fruitlets([made_visit(0, *views)], method, rule).tracks
+    (found,) = track(made_visit(0, *views), method=method, rule=rule)
     assert found.visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(size_mm)
 
 
 def test_papers_method_keeps_its_tracks_across_a_visit_that_found_nothing() -> None:
     scans = [made_scan(day, fruit, 0) for day, fruit in ((0, ring()), (2, []), (4, ring()))]
-    assert len(track_fruitlets(scans, Association.PAPER).tracks) == len(ring())
+    assert len(track(*scans, method=Association.PAPER)) == len(ring())
 
 
 def test_detection_with_a_grossly_wrong_depth_joins_its_fruitlet_without_a_size() -> None:

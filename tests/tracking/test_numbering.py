@@ -10,24 +10,24 @@ from support.factories.clusters import (
     made_visit,
     match_spheres,
     ring,
+    track,
 )
 
-from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 
 FIRST, SECOND = made_scan(0, ring()[:3], 0), made_scan(2, later(ring()[:3]), 0)
 
 
 def list_ids(*scans: ScanInput) -> dict[int, tuple[int, ...]]:
-    tracks = track_fruitlets(scans).tracks
+    tracks = track(*scans)
     return dict(zip((each.number for each in tracks), list_track_ids(tracks), strict=True))
 
 
 def test_labels_of_two_stored_lists_do_not_prevent_their_links() -> None:
     alone = edit_last(SECOND).confirm(is_at_tree=False).scan
-    labels = zip(alone.checked.rows, (2, 7, 1), strict=True)
+    labels = zip(alone.stored.rows, (2, 7, 1), strict=True)
     rows = tuple(structs.replace(row, number=number) for row, number in labels)
-    relabeled = alone.with_list(structs.replace(alone.checked, rows=rows))
+    relabeled = alone.with_list(structs.replace(alone.stored, rows=rows))
     first = edit_last(FIRST).confirm(is_at_tree=False).scan
     assert list_ids(first, relabeled) == {1: (0, 0), 2: (1, 1), 3: (2, 2)}
 

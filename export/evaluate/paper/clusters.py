@@ -59,7 +59,7 @@ def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
         for listed in lists.values():
             names.update({ref: str(row.number) for row in listed.fruitlets for ref in row.refs})
         confirmed = {day for day, listed in lists.items() if listed.is_confirmed}
-        visits = tuple(replace(scan, checked=UNTOUCHED) for scan in scans)
+        visits = tuple(replace(scan, stored=UNTOUCHED) for scan in scans)
         yield NamedCluster(tag_id, visits, names, frozenset(scan.day for scan in scans) - confirmed)
 
 

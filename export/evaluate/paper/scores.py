@@ -17,7 +17,7 @@ from export.evaluate.paper.clusters import (
 from export.evaluate.paper.pairs import SizePair, group_by_day, pair_sizes
 from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reportable_pct
 from fieldcam.growth.rates import is_uncertain_match
-from fieldcam.tracking.listing import list_visits
+from fieldcam.tracking.listing import collect_tracks, list_visits, select_known
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, Track, build_block_record
 from fieldcam.types import BlockRecord, DetectionRef, FruitletRecord, Presence
@@ -299,10 +299,11 @@ class _Run:
 
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
         """Track one cluster with this run's matching method and add its scores to the totals."""
-        tracking = track_fruitlets(cluster.visits, self.method)
+        lists = track_fruitlets(cluster.visits, self.method)
         # The paper scores the matches of every cluster, also those of an ambiguous last scan.
-        tracks = tracking.unknown.get(cluster.visits[-1].day, tracking).tracks
-        self.clusters[cluster.tag_id] = list_visits(tracking)
+        last_day = cluster.visits[-1].day
+        tracks = collect_tracks(select_known(lists) | {last_day: lists[last_day]})
+        self.clusters[cluster.tag_id] = list_visits(lists)
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)
 

@@ -77,8 +77,10 @@ def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
     """Load a scan's list for an edit. This loads SciPy, so the UI thread must not call it."""
     from fieldcam.tracking.editing import EditableList
 
-    season = visit.now.season
-    return EditableList(tuple(season.load_scans(tag_id)), day, season.load_list(tag_id, day))
+    editable = EditableList.open(visit.now.season.load_scans(tag_id), day)
+    if not {view.id for view in editable.scan.views}.issuperset(editable.listed.used):
+        raise CommandRefusedError("A result of this list is corrupted. Run `fieldcam verify`.")
+    return editable
 
 
 def store_list(
@@ -92,11 +94,13 @@ def store_list(
     """
     day = edited.day
     before = visit.now.season.load_lists(tag_id)
-    is_unknown = edited.listed.outcome is ScanOutcome.UNKNOWN
-    checked = edited.scan.checked
-    visit.store.append(
-        events.ListStored(visit.get_id_on(day), tag_id, checked, summary, is_unknown), *others
+    visit.store.save_lists(visit.now.season, [tag_id])  # The later lists must stay as they are.
+    stored = edited.scan.stored
+    visit_id = visit.get_id_on(day)
+    event = events.ListStored(
+        visit_id, tag_id, stored, summary, not stored.is_known, before.bases[day]
     )
+    visit.store.append(event, *others)
 
     after = visit.now.season.load_lists(tag_id)
     numbers = after.all_by_day[day].numbers
@@ -115,22 +119,37 @@ def store_list(
 
 
 def include(visit: OpenVisit, shown: ShownList, ref: DetectionRef) -> str:
-    """Put an unlisted fruit on the list with all of its views, and judge the others again."""
+    """Put an unlisted fruit on the list with all of its views."""
     editable = _open_current(visit, shown)
-    listed = editable.listed
-    check_unlocked(listed)
-    refs = next((refs for refs in listed.unlisted if ref in refs), None)
+    check_unlocked(editable.listed)
+    refs = next((refs for refs in editable.listed.unlisted if ref in refs), None)
     if refs is None:
         raise CommandRefusedError(LIST_CHANGED)
     edited = editable.include(refs)
-    now = edited.listed
-    before = {ref for row in listed.fruitlets for ref in row.refs}
-    joined = [row for row in now.fruitlets if row.refs and before.isdisjoint(row.refs)]
-    left = [row for row in listed.fruitlets if row.refs and now.numbers.keys().isdisjoint(row.refs)]
-    message = f"Added {format_numbers(joined or now.fruitlets[-1:])}."
-    if left:
-        message += f" {format_count(len(left), 'ring')} turned gray."
+    message = _describe_members(editable.listed, edited.listed)
     return message + store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
+
+
+def choose_cluster(visit: OpenVisit, pick: Pick) -> str:
+    """List the cluster of a fruit that a person has added, in place of the camera's choice."""
+    row = find_row(visit, pick)
+    editable = _open_current(visit, pick)
+    check_unlocked(editable.listed)
+    edited = editable.choose_cluster(row.number)
+    if not (message := _describe_members(editable.listed, edited.listed)):
+        raise CommandRefusedError(f"The list already has the cluster of number {row.number}.")
+    summary = f"the cluster of fruitlet {row.number} chosen"
+    return message + store_list(visit, pick.tag_id, edited, summary)
+
+
+def _describe_members(before: FruitletList, now: FruitletList) -> str:
+    """Name the photographed rows that a list has gained and lost."""
+    sentences = []
+    for verb, one, other in ("Added", now, before), ("Removed", before, now):
+        shared = {ref for row in other.fruitlets for ref in row.refs}
+        if rows := [row for row in one.fruitlets if row.refs and shared.isdisjoint(row.refs)]:
+            sentences.append(f"{verb} {format_numbers(rows)}.")
+    return " ".join(sentences)
 
 
 def can_remove(row: ListedFruitlet) -> bool:
@@ -289,7 +308,7 @@ def mark_other_cluster(visit: OpenVisit, shown: ShownList, day: date) -> Command
 def reopen(visit: OpenVisit, shown: ShownList) -> str:
     """Take back a list's confirmation, and any answer about which cluster it shows."""
     editable = _open_current(visit, shown)
-    if not (editable.listed.is_confirmed or editable.scan.checked.is_other_cluster):
+    if not (editable.listed.is_confirmed or editable.scan.stored.is_other_cluster):
         raise CommandRefusedError("This list is not confirmed.")
     effects = store_list(visit, shown.tag_id, editable.reopen(), "list reopened")
     return f"The list is open again.{effects}"

@@ -115,7 +115,7 @@ def load_clusters(
     is_default = method is Association.GEOMETRY and size_rule in (None, method.size_rule)
     counted = progress(tags, len(tags)) if progress and tags else tags
     return {
-        tag: season.load_lists(tag) if is_default else season.track(tag, method, size_rule)
+        tag: season.load_lists(tag) if is_default else season.compare_method(tag, method, size_rule)
         for tag in counted
     }
 

@@ -22,7 +22,7 @@ from fieldcam.storage.journal.entries import Statement
 from fieldcam.storage.journal.season import Capture, Scan, group_by_pass
 from fieldcam.tracking.tracks import View
 from fieldcam.types import EntryId
-from fieldcam.types.checked_lists import UNTOUCHED, CheckedList
+from fieldcam.types.checked_lists import UNTOUCHED, StoredList
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -36,7 +36,7 @@ class Attempt:
     """The number of later views that were left out, because they show other fruit."""
 
     @property
-    def checked(self) -> CheckedList:
+    def checked(self) -> StoredList:
         """The scan's stored list, unless a new pass has replaced its views. A bare one stays."""
         checked = self.scan.checked
         has_its_views = {capture.id for capture in self.captures}.issuperset(checked.views)
@@ -49,7 +49,7 @@ class Attempt:
         last = scan.facts.last(events.ListStored) or scan.withdrawn_list
         if last is None or self.checked is not UNTOUCHED:
             return False
-        if last.checked.is_other_cluster or not (last.checked.rows or last.checked.is_bare):
+        if last.checked.is_other_cluster or not (last.checked.members or last.checked.is_bare):
             return False  # It said that it was no list of this cluster.
         set_aside = {capture.id for capture in scan.captures if capture not in scan.active}
         return set_aside.isdisjoint(last.checked.views)

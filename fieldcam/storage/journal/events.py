@@ -23,7 +23,7 @@ from msgspec import Meta
 from fieldcam._util.text import format_count, is_valid_name
 from fieldcam.types import Answer, Detection, Exposure, PixelFormat, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
-from fieldcam.types.checked_lists import CheckedList, Id, Number, Pixels
+from fieldcam.types.checked_lists import Id, Millimeters, Number, Pixels, StoredList
 from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_detection
 from fieldcam.types.warps import PixelWarp
@@ -37,7 +37,6 @@ Line = Annotated[str, Meta(max_length=1000, pattern=r"^[^\x00-\x1f\x7f-\x9f]*\Z"
 FileName = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\.[a-z0-9]{1,8}\Z")]
 Count = Annotated[int, Meta(ge=0, le=10**12)]
 Year = Annotated[int, Meta(ge=0, le=9999)]
-Millimeters = Annotated[float, Meta(gt=0, le=10_000)]
 _Angle = Annotated[float, Meta(ge=-360, le=360)]
 
 
@@ -368,6 +367,24 @@ class Unsprayed(BlockEvent, frozen=True):
     undo = UndoScope.SETUP, "the answer about sprays"
 
 
+class ListProposed(BlockEvent, frozen=True):
+    """The tracker proposed a list for one of a cluster's scans, as `lists.py` describes."""
+
+    tag_id: Count
+    basis: Id
+    edits: Id
+    """A digest of the corrections that it includes."""
+    stored: StoredList
+
+    def __post_init__(self) -> None:
+        _check_outlines(self.stored)
+
+    @property
+    def subject(self) -> Hashable:
+        """A key for the cluster's proposals, which keep no scan or visit in existence."""
+        return ListProposed, self.tag_id
+
+
 class VisitStarted(BlockEvent, frozen=True):
     """A day of measuring began. The entry's ID is the visit's. One day's visits count as one."""
 
@@ -581,15 +598,16 @@ class ListStored(ScanEvent, frozen=True):
     """A person edited or confirmed the scan's list. It lapses if one of its views is taken away."""
 
     undo = UndoScope.FRUITLETS, "the correction"
-    checked: CheckedList
+    checked: StoredList
     summary: Line
     """What the person did, such as "fruitlet 3 removed"."""
     is_unknown: bool = False
     """Whether it left the scan's outcome unknown, so that a new pass may replace it."""
+    basis: Id | None = None
+    """As in `lists.py`. Before format 5, a list had only its members and a person's statements."""
 
     def __post_init__(self) -> None:
-        for outline in self.checked.outlines:
-            _check_detection(outline.detection)
+        _check_outlines(self.checked)
 
     @property
     def undo_label(self) -> str:
@@ -782,6 +800,11 @@ def _check_detection(detection: Detection) -> None:
     check_detection(detection)
     if detection.diameter_mm and not 0 < detection.diameter_mm <= 10_000:
         raise ValueError("the diameter is impossible")
+
+
+def _check_outlines(stored: StoredList) -> None:
+    for outline in stored.outlines:
+        _check_detection(outline.detection)
 
 
 def _check_name(name: str) -> None:

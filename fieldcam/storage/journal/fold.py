@@ -402,8 +402,16 @@ def _fold_clusters(
             tag_id, day, scan_captures, statements, lapsed.last(events.ListStored), undos
         )
         scans[tag_id] += (scan,)
+    proposals = {}
+    for subject in list(pending):
+        if isinstance(event := pending[subject][0].event, events.ListProposed):
+            proposals[event.tag_id] = tuple(pending.pop(subject))
     return {
-        tag_id: _fold_cluster(tag_scans, tuple(view for view in withdrawn if view.tag_id == tag_id))
+        tag_id: _fold_cluster(
+            tag_scans,
+            tuple(view for view in withdrawn if view.tag_id == tag_id),
+            proposals.get(tag_id, ()),
+        )
         for tag_id, tag_scans in scans.items()
     }
 
@@ -436,7 +444,7 @@ def _fold_scan(
     lists = [
         stored
         for stored in Facts(statements).select(events.ListStored)
-        if stored.event.checked.rows
+        if stored.event.checked.members
     ]
     current = []
     for statement in drop_restarted(statements):
@@ -486,7 +494,7 @@ def _is_list_crossed(statements: Statements, captures: Iterable[Capture], undos:
         return True
     steps = []
     for statement in statements:
-        is_denial = _is_zero_count(statement.event) and checked.rows
+        is_denial = _is_zero_count(statement.event) and checked.members
         if is_denial or isinstance(statement.event, events.Skipped):
             steps.append(statement.entry)
     for capture in captures:
@@ -498,8 +506,11 @@ def _is_list_crossed(statements: Statements, captures: Iterable[Capture], undos:
 
 
 @lru_cache(maxsize=CACHED_CAPTURES // 16)
-def _fold_cluster(scans: tuple[Scan, ...], withdrawn: tuple[Capture, ...]) -> Cluster:
-    return Cluster(scans[0].tag_id, {scan.day: scan for scan in scans}, withdrawn)
+def _fold_cluster(
+    scans: tuple[Scan, ...], withdrawn: tuple[Capture, ...], proposed: Statements
+) -> Cluster:
+    proposals = tuple(Facts(proposed).all(events.ListProposed))
+    return Cluster(scans[0].tag_id, {scan.day: scan for scan in scans}, withdrawn, proposals)
 
 
 def _resolve_visits(

@@ -1,12 +1,17 @@
-"""The conversion of a cluster's stored scans and corrections to its fruitlet lists.
+"""A cluster's lists as the journal has them, and the tracker's proposals for those that it lacks.
 
-This is pure code. The caller loads the views, because their results are files. Tracking imports
-SciPy, so that happens only when a list is computed.
+Each list is stored under its basis, which is a digest of the scan's events and of the list before.
+A scan has the list whose basis is current. An undo, a withdrawal or a switch of results that
+restores the basis therefore restores that list, and the order in which entries arrive is no matter.
+
+This is pure code. The caller loads the views, because their results are files. The tracker imports
+SciPy, so that happens only if a list is missing.
 """
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import date
+from functools import cached_property, partial
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
@@ -16,46 +21,43 @@ from fieldcam.storage.journal.season import (
     Capture,
     Cluster,
     Scan,
+    Season,
     are_ready,
     group_by_pass,
     select_conclusive,
 )
-from fieldcam.tracking.tracks import (
-    Association,
-    ScanInput,
-    SheetEntry,
-    SizeRule,
-    View,
-    find_refs,
-    locate_refs,
-)
+from fieldcam.tracking.listing import list_visits, select_known
+from fieldcam.tracking.tracks import ScanInput, SheetEntry, View, find_refs, locate_refs
 from fieldcam.types import EntryId
-from fieldcam.types.checked_lists import Pixels
+from fieldcam.types.checked_lists import Pixels, StoredList, compute_digest
 from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
 
+Views = Mapping[EntryId, View]
+"""The loaded `list_needed_captures` by ID, without unreadable ones."""
 
-@dataclass(frozen=True, slots=True)
+
+@dataclass(frozen=True)
 class ClusterLists:
     """A cluster's fruitlet lists, which the screens, the tables and the forecast all use."""
 
-    all_by_day: dict[date, FruitletList]
+    stored: dict[date, StoredList]
     """The list of each scan that has begun, whatever its outcome."""
-    upcoming: FruitletList
-    """The list of a later scan that has not begun."""
+    bases: dict[date, str] = field(default_factory=dict)
+    """The basis on which a person's edit of each of those is stored."""
+    unsaved: tuple[events.ListProposed, ...] = ()
+    """Those that the tracker has just proposed."""
     unreadable: tuple[EntryId, ...] = ()
-    """The captures that were left out, because their result is missing or corrupted."""
-    set_aside: tuple[EntryId, ...] = ()
-    """The readable views that are not of their scan's current attempt."""
+    """The captures that the tracker lacked, because their result is missing or corrupted."""
 
-    @property
+    @cached_property
+    def all_by_day(self) -> dict[date, FruitletList]:
+        """The fruitlet list of each of `stored`."""
+        return list_visits(self.stored)
+
+    @cached_property
     def by_day(self) -> dict[date, FruitletList]:
         """The lists of the measured and bare scans, which alone are in the tables and forecast."""
-        lists = self.all_by_day.items()
-        return {
-            day: fruitlet_list
-            for day, fruitlet_list in lists
-            if fruitlet_list.outcome is not ScanOutcome.UNKNOWN
-        }
+        return {day: self.all_by_day[day] for day in select_known(self.stored)}
 
     @property
     def unchecked(self) -> list[date]:
@@ -71,68 +73,102 @@ class ClusterLists:
         return any(is_same_visit(known_on, day) for known_on in self.by_day)
 
 
-def compute_lists(
+def read_lists(
+    season: Season,
     cluster: Cluster,
-    views: Mapping[EntryId, View],
-    method: Association = Association.GEOMETRY,
-    size_rule: SizeRule | None = None,
-    after: date = date.max,
+    load_views: Callable[[], Views],
+    recent: Sequence[events.ListProposed] = (),
 ) -> ClusterLists:
-    """Track a cluster, and return the lists of the scans that `select_scans` gives.
+    """Return the list of each of `select_scans`.
 
     Args:
+        season: The cluster's season.
         cluster: The cluster.
-        views: The loaded `list_needed_captures` by ID, without unreadable ones.
-        method: How to match fruitlets.
-        size_rule: Which of a day's sizes to use; by default, the method's own rule.
-        after: The day for which the `upcoming` list is made. The default is after all scans.
+        load_views: Is called only if the tracker must propose a list.
+        recent: Some proposals that are not in the journal, but need not be made again.
     """
-    if not (scans := select_scans(cluster)):
-        return ClusterLists({}, FruitletList())
-    from fieldcam.tracking.listing import list_fruitlets
-    from fieldcam.tracking.tracker import track_fruitlets
+    scans = select_scans(cluster)
+    lists: dict[date, StoredList] = {}
+    bases = {}
+    unsaved = []
+    views: Views | None = None
+    last: object = None
+    for scan in scans:
+        bases[scan.day] = _digest_scan(season, scan, last)
+        edits = _digest_edits(scan)
+        basis = compute_digest(bases[scan.day], edits, _describe_crossings(scan))
+        stored = _find_edited(scan, bases[scan.day]) or _find_proposed(cluster.proposals, basis)
+        if stored is None:
+            if (stored := _find_proposed(recent, basis)) is None:
+                views = load_views() if views is None else views
+                stored = _propose(scan, cluster, views, build_inputs(cluster, views, lists))
+            unsaved.append(events.ListProposed(season.block.id, scan.tag_id, basis, edits, stored))
+        lists[scan.day] = stored
+        # Two computers may propose different lists on one basis.
+        last = basis, stored.is_known, [(row.number, row.pixels) for row in stored.rows]
+    view_ids = (view.id for scan in scans for view in scan.views)
+    unreadable = () if views is None else tuple(key for key in view_ids if key not in views)
+    return ClusterLists(lists, bases, tuple(unsaved), unreadable)
 
-    inputs = build_inputs(cluster, views)
-    tracking = track_fruitlets(inputs, Association.GEOMETRY, size_rule)
-    if method is not Association.GEOMETRY:  # A baseline reuses the default method's outcomes.
-        baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
-        tracking = replace(
-            tracking, tracks=baseline.tracks, reconstructions={}, position_estimates={}
-        )
-    by_day = {scan.day: list_fruitlets(tracking, scan.day) for scan in scans}
-    view_ids = [view.id for scan in scans for view in scan.views]
-    unreadable = tuple(key for key in view_ids if key not in views)
-    current = {view.id for scan_input in inputs for view in scan_input.views}
-    set_aside = tuple(key for key in view_ids if key in views and key not in current)
-    return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable, set_aside)
+
+def _digest_scan(season: Season, scan: Scan, last: object) -> str:
+    """Return a digest of what a scan's list rests on, with `last` for the list before."""
+    statements = [stated for capture in scan.views for stated in capture.facts.statements]
+    entry_ids = [
+        stated.entry.id
+        for stated in (*statements, *scan.facts.statements)
+        if not isinstance(stated.event, events.ListStored | events.PhotoNoted)
+        and not (isinstance(stated.event, events.Analyzed) and stated.event.is_comparison)
+    ]
+    views = [(season.get_tag_size_mm(view), view in scan.conclusive) for view in scan.views]
+    return compute_digest(scan.day, scan.is_ready, entry_ids, views, last)
 
 
-def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanInput]:
-    """Return the tracker's input for each of `select_scans`, with only its current attempt.
+def _digest_edits(scan: Scan) -> str:
+    """Return a digest of the corrections that a scan's list must have."""
+    edited = scan.stored_list
+    return compute_digest(edited and edited.entry.id, replay.list_old_entries(scan))
 
-    A scan's input has either views or caliper entries. It has the entries if there is no view, or
-    if the sheet is finished and the views neither measure the cluster nor were called bare. A
-    sheet that only checks the camera is left out. The arguments are as for `compute_lists`.
-    """
+
+def _describe_crossings(scan: Scan) -> object:
+    """Return what decides whether a person's list is contested, or was replaced."""
+    lists = [stated.entry.id for stated in scan.facts.select(events.ListStored)]
+    return lists, scan.is_contested, scan.withdrawn_list and scan.withdrawn_list.checked.views
+
+
+def _find_edited(scan: Scan, basis: str) -> StoredList | None:
+    """Return a person's list, if nothing that it rests on has changed and no sheet replaces it."""
+    if scan.stored_list is None or scan.stored_list.event.basis != basis or scan.is_contested:
+        return None
+    return scan.checked if scan.checked.is_known or not scan.has_own_sheet else None
+
+
+def _find_proposed(proposals: Sequence[events.ListProposed], basis: str) -> StoredList | None:
+    return next((event.stored for event in proposals if event.basis == basis), None)
+
+
+def _propose(scan: Scan, cluster: Cluster, views: Views, earlier: list[ScanInput]) -> StoredList:
+    """Propose a scan's list, starting from the one of its former lists that keeps the most."""
+    from fieldcam.tracking.tracker import choose_list, propose_list
+
+    current = _build_input(scan, cluster, views, earlier)
+    edits = _digest_edits(scan)
+    former = (event.stored for event in cluster.proposals if event.edits == edits)
+    kept = choose_list(current, earlier, [current.stored, *former])
+    if current.views and kept is not None and kept is not current.stored:
+        return propose_list(current.with_list(kept), earlier)
+    follow = partial(_follow_pixels, cluster=cluster, views=views, scans=earlier)
+    return propose_list(replay.restore_scan(scan, cluster, [*earlier, current], follow), earlier)
+
+
+def build_inputs(
+    cluster: Cluster, views: Views, lists: Mapping[date, StoredList]
+) -> list[ScanInput]:
+    """Return the tracker's input for each scan that has one of some lists, with that list."""
     inputs: list[ScanInput] = []
-
-    def is_measured(attempt: Attempt) -> bool:
-        from fieldcam.tracking.tracker import track_fruitlets
-
-        tracking = track_fruitlets([*inputs, _build_input(attempt, views)])
-        return tracking.outcomes.get(attempt.scan.day) is ScanOutcome.MEASURED
-
-    def follow(pixels: Pixels) -> Pixels:
-        return _follow_pixels(pixels, cluster, views, inputs)
-
-    for scan in select_scans(cluster):
-        attempt = choose_attempt(scan, views, is_measured)
-        is_replaced = scan.has_own_sheet and not (attempt.checked.is_bare or is_measured(attempt))
-        if is_replaced or not scan.views:
-            inputs.append(_build_sheet(scan, cluster, views, inputs))
-        else:
-            inputs.append(_build_input(attempt, views))
-        inputs[-1] = replay.restore_scan(scan, cluster, inputs, follow)
+    for day, stored in lists.items():
+        current = _build_input(cluster.scans[day], cluster, views, inputs)
+        inputs.append(replace(current, stored=stored))
     return inputs
 
 
@@ -167,7 +203,27 @@ def _iter_named_passes(cluster: Cluster, pixels: Pixels) -> Iterator[list[Captur
             yield [capture for capture in captures if capture.result]
 
 
-def _build_input(attempt: Attempt, views: Mapping[EntryId, View]) -> ScanInput:
+def _build_input(scan: Scan, cluster: Cluster, views: Views, earlier: list[ScanInput]) -> ScanInput:
+    """Return the tracker's input for a scan's current attempt, or else for its caliper sheet.
+
+    It has the entries if there is no view, or if the sheet is finished and the views neither
+    measure the cluster nor were called bare. A sheet that only checks the camera is left out.
+    """
+
+    def is_measured(attempt: Attempt) -> bool:
+        from fieldcam.tracking.tracker import propose_list
+
+        stored = propose_list(_build_photos(attempt, views), earlier)
+        return stored.review.outcome is ScanOutcome.MEASURED
+
+    attempt = choose_attempt(scan, views, is_measured)
+    is_replaced = scan.has_own_sheet and not (attempt.checked.is_bare or is_measured(attempt))
+    if is_replaced or not scan.views:
+        return _build_sheet(scan, cluster, views, earlier)
+    return _build_photos(attempt, views)
+
+
+def _build_photos(attempt: Attempt, views: Views) -> ScanInput:
     """Return the tracker's input for a scan's photos."""
     scan = attempt.scan
     chosen = (view.id for view in scan.views if view in attempt.captures)
@@ -190,7 +246,7 @@ def _build_input(attempt: Attempt, views: Mapping[EntryId, View]) -> ScanInput:
 
 
 def _build_sheet(
-    scan: Scan, cluster: Cluster, views: Mapping[EntryId, View], earlier_scans: list[ScanInput]
+    scan: Scan, cluster: Cluster, views: Views, earlier_scans: list[ScanInput]
 ) -> ScanInput:
     """Return the tracker's input for a scan's caliper sheet."""
     entries = []
@@ -212,7 +268,7 @@ def _build_sheet(
 
 
 def _follow_pixels(
-    pixels: Pixels, cluster: Cluster, views: Mapping[EntryId, View], scans: list[ScanInput]
+    pixels: Pixels, cluster: Cluster, views: Views, scans: list[ScanInput]
 ) -> Pixels:
     """Add a fruit's pixel in each of `scans` that has replaced the pass in which it was named."""
     from fieldcam.tracking.retakes import match_discarded_pass

@@ -32,7 +32,7 @@ from fieldcam.types import (
     cluster_name,
     is_pause,
 )
-from fieldcam.types.checked_lists import UNTOUCHED, CheckedList, Confirmation
+from fieldcam.types.checked_lists import UNTOUCHED, Confirmation, StoredList
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.warps import PixelWarp
 
@@ -252,6 +252,15 @@ class Capture:
         return [result for result in results if result.correction == self.correction_name]
 
     @property
+    def measured_by(self) -> str | None:
+        """The file name of its result or, if that only replaced an unreadable one, of that one."""
+        name = self.result.file.name if self.result else None
+        for result in reversed(self.results):
+            if result.file.name == name and result.replaces:
+                name = result.replaces
+        return name
+
+    @property
     def failure(self) -> str:
         """The message of the last analysis that failed, or empty if none did."""
         failure = self.facts.last(events.AnalysisFailure)
@@ -461,7 +470,7 @@ class Scan:
         return max(current, key=rank, default=None)
 
     @property
-    def checked(self) -> CheckedList:
+    def checked(self) -> StoredList:
         """The value of `stored_list`."""
         return UNTOUCHED if self.stored_list is None else self.stored_list.event.checked
 
@@ -537,6 +546,8 @@ class Cluster:
     """In date order."""
     withdrawn: tuple[Capture, ...] = ()
     """Its withdrawn captures, in which a caliper sheet may still name its fruit."""
+    proposals: tuple[events.ListProposed, ...] = ()
+    """Oldest first."""
 
     @property
     def captures(self) -> list[Capture]:

@@ -453,6 +453,34 @@ class Store(StoreReader):
         self.append(*stated)
         return next(result for result in stated if result.capture == capture)
 
+    def preview(self, block: EntryId, *stated: events.Event) -> StoredSeason:
+        """Return a block's season as it would be after a command's events, and store nothing."""
+
+        def append_and_forget() -> StoredSeason:
+            self.append(*stated)
+            season = self.load_season(block)
+            self._pending[threading.get_ident()].pop()
+            return season
+
+        return self.transact(append_and_forget)
+
+    def save_lists(
+        self,
+        season: StoredSeason,
+        tag_ids: Iterable[int] | None = None,
+        is_canceled: Callable[[], bool] = bool,
+    ) -> None:
+        """Store the lists that the tracker proposes for a season's clusters, or for some of them.
+
+        The season may be outdated by now, because a list counts only while its basis is current.
+        """
+        for tag_id in season.clusters if tag_ids is None else tag_ids:
+            if is_canceled():
+                return
+            lists = season.load_lists(tag_id)
+            if lists.unsaved and not lists.unreadable:
+                self.append(*lists.unsaved)
+
     def ensure_block(self, block: events.BlockCreated) -> EntryId:
         """Return the ID of the block that has this name, creating it if necessary."""
 

@@ -7,7 +7,9 @@ import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import date
+from functools import cache
 from hashlib import sha256
+from importlib.resources import files
 from pathlib import Path
 
 import msgspec
@@ -17,7 +19,7 @@ from fieldcam.errors import CorruptResultError, FieldcamError, StorageError
 from fieldcam.storage.formats.output import round_optional
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Block, Capture, Visit
-from fieldcam.storage.store.seasons import StoredSeason, compute_checksum, get_code_version
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.types import Action, DataKind, DetectionRef
 from fieldcam.types.fruitlet_lists import FruitletList
@@ -63,8 +65,8 @@ TABLES = {
 _ROUTE_KEY = "route of {}"
 _FORGET_STAMPS = "DELETE FROM progress WHERE name NOT IN ('log_bytes', 'cut_after')"
 """The other rows of that table are the journal's."""
-_LISTS = {"block_id": str, "tag": int, "rows_key": str, "checksum": str, "lists": str}
-"""The cache of each cluster's lists. `rows_key` says which events its rows were made from."""
+_LISTS = {"block_id": str, "tag": int, "rows_key": str}
+"""For each cluster, a hash of what its rows were made from."""
 _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 
 
@@ -196,9 +198,9 @@ def update_tables(
 ) -> None:
     """Bring the tables up to date, for all blocks or `only` the one with this ID.
 
-    Only the clusters whose events have changed are tracked and written again. Each is one
-    transaction, so the work can be interrupted, or canceled between two clusters. If the block gets
-    a new entry meanwhile, the work continues from the new season.
+    Any list that the journal lacks is stored first. Only the clusters whose events have changed are
+    written again. Each is one transaction, so the work can be interrupted, or canceled between two
+    clusters. If the block gets a new entry meanwhile, the work continues from the new season.
     """
     blocks = store.load_catalog().blocks
     store.transact(_prepare, store.database, [block.id for block in blocks])
@@ -207,6 +209,8 @@ def update_tables(
         if only not in (None, *block.members):
             continue
         tried = done.get(block.id)
+        if _compute_stamp(store, block) != tried:
+            store.save_lists(store.load_season(block.id), is_canceled=is_canceled)
         while (stamp := _compute_stamp(store, block)) != tried and not is_canceled():
             _update_block(store, block, stamp, is_canceled)
             tried = stamp
@@ -298,7 +302,9 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
 
 
 def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[Capture]) -> str:
-    lists = None if tag_id is None else (season.compute_key(tag_id), season.tree_of.get(tag_id))
+    lists = None
+    if tag_id is not None:
+        lists = dump_json(season.load_lists(tag_id).stored), season.tree_of.get(tag_id)
     stated = [(c.day, [statement.entry.id for statement in c.facts.statements]) for c in captures]
     return _hash(season.block, lists, stated, get_code_version())
 
@@ -321,10 +327,6 @@ def _build_cluster_rows(
             is_readable = False
     if tag_id is not None and lists is not None:
         rows["fruitlets"] += build_fruitlet_rows(season, tag_id)
-        if not lists.unreadable:
-            content = dump_json(lists)
-            checksum = compute_checksum(season.compute_key(tag_id), content)
-            cached |= {"checksum": checksum, "lists": content.decode()}
     rows["lists"].append(cached | {"rows_key": key * is_readable})
     return rows, is_readable
 
@@ -336,6 +338,17 @@ def _replace(
         database.table(name).delete_where(where, values)
         columns = TABLES.get(name, _LISTS)
         database.table(name).insert_all({key: row.get(key) for key in columns} for row in new)
+
+
+@cache
+def get_code_version() -> str:
+    """Return a hash of the code that makes the tables, which changes between releases too."""
+    package = Path(str(files("fieldcam")))
+    paths = [package / "growth/rates.py", package / "tracking/listing.py", Path(__file__)]
+    for folder in "storage/journal", "storage/journal/old_formats":
+        # Unlike a glob, this fails if the folder has moved.
+        paths += sorted(path for path in (package / folder).iterdir() if path.suffix == ".py")
+    return sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()
 
 
 def _hash(*parts: object) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from datetime import date
 from pathlib import Path
 from shlex import quote
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from fieldcam.storage.store.store import Store
     from fieldcam.types.state import WorkerConfig
     from fieldcam.worker.batch import Pool
+    from fieldcam.workflows.reprocessing.changes import ListChange
     from fieldcam.workflows.reprocessing.reanalysis import (
         Activation,
         AnalysisConfig,
@@ -49,7 +50,7 @@ ACTIVATED_MESSAGE = (
 ALREADY_ACTIVE_MESSAGE = "These results are already active."
 REVERTED_MESSAGE = "The original results from walks and imports are active again."
 ALREADY_ORIGINAL_MESSAGE = "The original results from walks and imports are already active."
-
+SHOWN_LISTS = 10
 
 _WHICH_RESULTS = make_exclusive()
 _WHICH_CHANGE = make_exclusive()
@@ -69,6 +70,8 @@ class _RunSummary:
     before: ResultTotals
     """The totals over the captures that have both results, as for `after`."""
     after: ResultTotals
+    lists: Sequence[ListChange]
+    """The lists that the new results change, or would change."""
     activation: Activation | None
     """None if the new results were not activated."""
 
@@ -178,7 +181,11 @@ def _finish_run(
     store: Store, captures: list[Candidate], outcomes: Sequence[ReprocessOutcome], use: bool
 ) -> _RunSummary:
     """Summarize a run, and make its results the active ones if `use` is true."""
-    from fieldcam.workflows.reprocessing.reanalysis import activate_results, compute_totals
+    from fieldcam.workflows.reprocessing.reanalysis import (
+        activate_results,
+        compute_totals,
+        preview_results,
+    )
 
     both = [
         (candidate.season, candidate.capture.result, candidate.new_result)
@@ -195,6 +202,7 @@ def _finish_run(
         ),
         before=compute_totals((season, before) for season, before, _ in both),
         after=compute_totals((season, after) for season, _, after in both),
+        lists=preview_results(store, captures),
         activation=activate_results(store, captures) if use else None,
     )
 
@@ -352,10 +360,32 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
     if not done.differing:
         yield ALREADY_ACTIVE_MESSAGE
     elif done.activation is None:
+        yield from _format_lists(done.lists, "would change")
         yield INACTIVE_MESSAGE
     else:
+        yield from _format_lists(done.lists, "changed")
         yield ACTIVATED_MESSAGE
         yield from _format_unmatched(done.activation)
+
+
+def _format_lists(changes: Sequence[ListChange], verb: str) -> Iterator[str]:
+    """Yield how many lists change, and a table of those that change the most."""
+    yield f"{format_count(len(changes), 'fruitlet list')} {verb}."
+    if not changes:
+        return
+    ranked = sorted(changes, key=lambda k: (not k.changes_counts, -(k.largest_change_mm or 0)))
+    rows: list[tuple[str, ...]] = [
+        ("block", "date", "tag", "fruitlets", "sizes", "rates", "largest mm")
+    ]
+    for change in ranked[:SHOWN_LISTS]:
+        both = [(k.fruitlets, len(k.sizes_mm), k.rates) for k in (change.before, change.after)]
+        counts = (
+            str(old) if old == new else f"{old} to {new}" for old, new in zip(*both, strict=True)
+        )
+        largest = format_optional(change.largest_change_mm, ".2f")
+        rows.append((change.block, str(change.day), str(change.tag_id), *counts, largest))
+    yield from format_table(rows, "<<>>>>>")
+    yield "--json has all of them.\n" if len(changes) > SHOWN_LISTS else ""
 
 
 def _format_unmatched(activation: Activation | CalibrationChange) -> Iterator[str]:
@@ -393,6 +423,16 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
         "problems": _problems_to_list(done.problems),
         "before": _totals_to_dict(done.before),
         "after": _totals_to_dict(done.after),
+        "lists": [
+            {
+                "block": change.block,
+                "date": change.day.isoformat(),
+                "tag": change.tag_id,
+                "before": asdict(change.before),
+                "after": asdict(change.after),
+            }
+            for change in done.lists
+        ],
         "in_use": done.activation is not None,
         **_activation_to_dict(done.activation),
     }

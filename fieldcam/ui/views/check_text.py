@@ -32,6 +32,7 @@ DISAGREEMENTS = {
     Disagreement.NEW_ABSENCE: "Another fruitlet of the last visit is missing.",
     Disagreement.GAINED_FRUIT: "It has fruit that an earlier check ruled out.",
     Disagreement.CALIPERS: "Its caliper entries are not tied to the earlier photos.",
+    Disagreement.EARLIER_CHANGED: "The last visit's list was corrected. Check the matches.",
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
 LINK_QUESTION = "Is the ringed fruit in both photos one cluster?"

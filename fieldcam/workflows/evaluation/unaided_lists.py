@@ -7,13 +7,14 @@ from datetime import date
 
 from fieldcam.errors import CorruptResultError
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.lists import build_inputs
+from fieldcam.storage.journal.lists import build_inputs, read_lists
 from fieldcam.storage.journal.season import Cluster, Scan
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import BlockRecord, Presence, Sighting
+from fieldcam.types.checked_lists import UNTOUCHED
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.workflows.evaluation.calipers import get_sightings
 
@@ -90,9 +91,12 @@ def load_trial_scans(
             for capture in scan.views:
                 with suppress(CorruptResultError):  # The command warns of these.
                     views[capture.id] = season.load_view(capture, is_unaided=True)
-    begun = {scan.day: scan for scan in build_inputs(Cluster(tag_id, scans), views)}
+    cluster = Cluster(tag_id, scans)
+    stored = read_lists(season, cluster, lambda: views).stored
+    begun = {scan.day: scan for scan in build_inputs(cluster, views, stored)}
     # A warning that awaits a person is no failure of the camera.
-    inputs = [replace(begun.get(day, ScanInput(day, ())), is_ready=True) for day in scans]
+    empty = {day: ScanInput(day, ()) for day in scans}
+    inputs = [replace(scan, stored=UNTOUCHED, is_ready=True) for scan in (empty | begun).values()]
     lists = list_visits(track_fruitlets(inputs))
 
     trial_scans = []

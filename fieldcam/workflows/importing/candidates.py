@@ -8,7 +8,7 @@ from datetime import date, datetime
 from functools import cached_property
 from pathlib import Path, PureWindowsPath
 
-from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
+from fieldcam.errors import AnalysisError, VideoError, WorkerStoppedError
 from fieldcam.season.queries.best_views import VisitComparison, find_best_views
 from fieldcam.storage.journal.events import Footage, PassExcluded
 from fieldcam.storage.journal.season import Capture
@@ -199,14 +199,9 @@ class StoredPass:
 
     def load_views(self) -> dict[View, SavedCapture]:
         """Load its views that have a readable result and were not set aside."""
-        active = self.season.get_scan(self.tag_id, self.day).views
-        set_aside = self.season.load_lists(self.tag_id).set_aside
-        views = {}
-        for capture in self.captures:
-            with suppress(CorruptResultError):
-                if capture in active and capture.id not in set_aside:
-                    views[self.season.load_view(capture)] = self.season.locate_files(capture)
-        return views
+        current = {view.id: view for k in self.season.load_scans(self.tag_id) for view in k.views}
+        captures = (capture for capture in self.captures if capture.id in current)
+        return {current[capture.id]: self.season.locate_files(capture) for capture in captures}
 
     @cached_property
     def strip(self) -> VisitComparison:

@@ -1,8 +1,8 @@
 """Reanalysis of stored captures with other networks or settings, and switching results.
 
 New results are stored for comparison only. A run can therefore be interrupted at any time, and a
-block never mixes two configurations. Numbers and corrections name pixels rather than results, so
-they apply to whichever result is chosen.
+block never mixes two configurations. Choosing other results makes the tracker propose new lists,
+which keep people's corrections, and choosing the former ones again restores the former lists.
 """
 
 from collections import Counter
@@ -22,6 +22,7 @@ from fieldcam.tracking.tracks import View, find_refs
 from fieldcam.types import DataKind, Settings, Status
 from fieldcam.worker.batch import Pool
 from fieldcam.worker.submission import plan_analysis
+from fieldcam.workflows.reprocessing.changes import ListChange, compare_lists
 
 QUEUE_DEPTH = 2
 """The number of captures submitted per worker, so that none is idle."""
@@ -170,17 +171,41 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
     Raises:
         CorruptResultError: If one of those results is unreadable. Nothing is changed.
     """
-    chosen: dict[str, list[events.ResultChosen]] = {}
-    unmatched = []
-    for candidate in candidates:
-        if candidate.new_result is None or candidate.new_result == candidate.capture.result:
-            continue
-        if has_lost_fruit(candidate.season, candidate.capture, candidate.new_result):
-            unmatched.append(candidate.capture)
-        event = events.ResultChosen(candidate.capture.id, candidate.new_result.file.name)
-        chosen.setdefault(candidate.capture.entry.block or "", []).append(event)
+    changing = _select_changing(candidates)
+    unmatched = tuple(
+        candidate.capture
+        for candidate, result in changing
+        if has_lost_fruit(candidate.season, candidate.capture, result)
+    )
+    chosen = _choose_results(candidates)
+    for season in chosen:
+        store.save_lists(season)  # Going back must find the lists as they are now.
     store.transact(lambda: [store.append(*choices) for choices in chosen.values()])
-    return Activation(sum(map(len, chosen.values())), tuple(unmatched))
+    return Activation(len(changing), unmatched)
+
+
+def preview_results(store: Store, candidates: Sequence[Candidate]) -> list[ListChange]:
+    """Return the changes that `activate_results` would make in the lists."""
+    return [
+        change
+        for season, choices in _choose_results(candidates).items()
+        for change in compare_lists(season, store.preview(season.block.id, *choices))
+    ]
+
+
+def _select_changing(candidates: Sequence[Candidate]) -> list[tuple[Candidate, events.Analyzed]]:
+    new = ((candidate, candidate.new_result) for candidate in candidates)
+    return [(k, result) for k, result in new if result and result != k.capture.result]
+
+
+def _choose_results(
+    candidates: Sequence[Candidate],
+) -> dict[StoredSeason, list[events.ResultChosen]]:
+    chosen: dict[StoredSeason, list[events.ResultChosen]] = {}
+    for candidate, result in _select_changing(candidates):
+        event = events.ResultChosen(candidate.capture.id, result.file.name)
+        chosen.setdefault(candidate.season, []).append(event)
+    return chosen
 
 
 def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyzed) -> bool:

@@ -31,7 +31,7 @@ VERIFY_DELAY_PAUSES = 50
 
 
 class BackgroundTables:
-    """A thread that keeps a block's SQL tables current, and prepares the tracking of a scan."""
+    """A thread that stores a block's lists, keeps its SQL tables current, and prepares a scan."""
 
     def __init__(self, store: Store, notify: Listener) -> None:
         self._store = store
@@ -55,11 +55,11 @@ class BackgroundTables:
         self._executor.submit(self._run, partial(import_module, "fieldcam.tracking.tracker"))
 
     def prepare(self, season: StoredSeason, tag_id: int) -> None:
-        """Track a cluster's earlier visits in the background, as its scan begins.
+        """Load a cluster's earlier visits in the background, as its scan begins.
 
         The work is cached, so that the scan's first result does not have to wait for it.
         """
-        self._executor.submit(self._run, partial(season.track, tag_id))
+        self._executor.submit(self._run, partial(season.load_scans, tag_id))
 
     def close(self) -> None:
         """Stop after the current cluster. The tables are completed when the store is closed."""

@@ -1,19 +1,27 @@
 """The properties of a stored list, over three visits and two crews, through the view model."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from datetime import date, timedelta
-from itertools import count, permutations
-from pathlib import Path
+from itertools import permutations
 
 import numpy as np
 import pytest
-from support.checking import Checker, open_check
-from support.exchange import send_all
-from support.factories.clusters import FIRST_DAY, Pose, Sphere, made_view, ring, zigzag
-from support.factories.results import encoded
+from support.checking import Checker
+from support.factories.clusters import Sphere, ring
 from support.requests import apply, do, on, one_more, pick
-from support.walks.stored import StoredWalk, raw_pair, small_store
+from support.walks.circled import (
+    ANGLES_DEG,
+    BESIDE,
+    DAYS,
+    OTHER,
+    OUTLIER,
+    OWN,
+    RATE_MM_PER_DAY,
+    TAG,
+    Crew,
+    detect,
+    to_date,
+)
 
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper, open_cluster
@@ -23,112 +31,13 @@ from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import redo, undo_in_cluster
-from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.checks import list_unchecked
 from fieldcam.season.queries.forecast import build_record, check_lists, load_clusters
-from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
-from fieldcam.types import AnalysisResult, DetectionRef, Flag, Presence
+from fieldcam.types import DetectionRef, Flag, Presence
 from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.views.check.view import Control
-from fieldcam.workflows.importing.withdrawal import withdraw
-
-TAG = 11
-DAYS = 0, 4, 8
-RATE_MM_PER_DAY = 0.7
-ANGLES_DEG = 0, -30, 30
-OWN = ring((9, 8, 7.5, 8.5, 6.5))
-BESIDE = [Sphere(10 + k, ring()[k].center_mm * 0.8 + (62, 48, 5), 6.0 + k) for k in range(3)]
-"""A second cluster in the picture, which the app does not choose."""
-OUTLIER = Sphere(9, np.array([-42.0, -34.0, 10.0]), 7.0)
-OTHER = [replace(sphere, id=20 + sphere.id) for sphere in zigzag(14.0, 0.5)]
-
-
-def to_date(day: int) -> date:
-    return FIRST_DAY + timedelta(day)
-
-
-def detect(spheres: Sequence[Sphere], day: int, angle_deg: float) -> AnalysisResult:
-    grown = [
-        replace(
-            sphere,
-            diameter_mm=(sphere.diameter_mm or 0) + RATE_MM_PER_DAY * day,
-            center_mm=sphere.center_mm * (1 + 0.015 * day),
-        )
-        for sphere in spheres
-    ]
-    result = made_view("", grown, Pose(orbit_deg=angle_deg), has_depth_map=False).result
-    assert result.tag is not None
-    return replace(result, tag=replace(result.tag, id=TAG))
-
-
-class Crew:
-    """A laptop with one cluster."""
-
-    def __init__(self, walk: StoredWalk, first_seed: int) -> None:
-        self.walk = walk
-        self._seeds = count(first_seed)
-
-    def open(self, day: int) -> OpenVisit:
-        return OpenVisit(self.walk.store, self.walk.visit(day))
-
-    def circle(self, day: int, spheres: Sequence[Sphere], turn_deg: float = 0) -> list[str]:
-        """Store a complete pass, and return its captures."""
-        store = self.walk.store
-        pass_id = next(self._seeds)
-        keys = []
-        for _ in ANGLES_DEG:
-            pair = raw_pair(next(self._seeds))
-            saved = store.save(
-                pair, self.walk.visit(day), tag_expected=TAG, pass_id=pass_id, is_followed=True
-            )
-            keys.append(saved.key)
-        self.analyze(keys, day, spheres, turn_deg)
-        store.append(events.PassRecorded(self.walk.block, tuple(keys), True))
-        return keys
-
-    def analyze(
-        self, keys: Sequence[str], day: int, spheres: Sequence[Sphere], turn_deg: float = 0
-    ) -> None:
-        for key, angle_deg in zip(keys, ANGLES_DEG, strict=True):
-            self.walk.store.save_result(
-                key, encoded(detect(spheres, day, angle_deg + turn_deg)), 1.0
-            )
-
-    def withdraw(self, keys: Sequence[str]) -> None:
-        withdraw(self.walk.store, [self.walk.season.captures[key] for key in keys])
-
-    def check(self, day: int, is_at_tree: bool = False) -> Checker:
-        return open_check(self.open(day), is_at_tree=is_at_tree)
-
-    def load(self, day: int) -> FruitletList:
-        return self.walk.season.load_list(TAG, to_date(day))
-
-    def list_members(self, day: int) -> list[int]:
-        """Return the ID of each sphere on the tree, or -1 for a row that is in no photo."""
-        rows = (row for row in self.load(day).fruitlets if row.is_present)
-        return sorted(row.refs[0].detection if row.refs else -1 for row in rows)
-
-    def list_known_days(self) -> list[int]:
-        return [(day - FIRST_DAY).days for day in self.walk.season.load_lists(TAG).by_day]
-
-    def sync(self, other: "Crew") -> None:
-        send_all(self.walk.store, other.walk.store)
-        send_all(other.walk.store, self.walk.store)
-
-
-@pytest.fixture
-def ann(tmp_path: Path) -> Iterator[Crew]:
-    with small_store(tmp_path / "ann") as store:
-        yield Crew(StoredWalk(store), 0)
-
-
-@pytest.fixture
-def bob(tmp_path: Path, ann: Crew) -> Iterator[Crew]:
-    with small_store(tmp_path / "bob") as store:
-        send_all(ann.walk.store, store)
-        yield Crew(StoredWalk(store), 5000)
 
 
 def tap(check: Checker, sphere: Sphere) -> None:
@@ -384,7 +293,7 @@ def test_fruit_that_was_removed_at_the_office_does_not_return_without_a_check(
         ann.circle(day, OWN)
     ann.check(removed_on).remove(2)
     ann.check(removed_on).press(*[Control.CONFIRM] * is_confirmed)
-    assert ann.load(removed_on + 4).disagreements == ("gained_fruit",)
+    assert ann.load(removed_on + 4).disagreements == ("gained_fruit", "earlier_changed")
     ann.check(removed_on + 4).press(Control.CONFIRM)
     assert not (ann.load(removed_on + 4).needs_check or ann.load(8).needs_check)
 

@@ -20,7 +20,7 @@ from fieldcam.storage.journal.entries import (
     decode_entry,
     encode_entry,
 )
-from fieldcam.types.checked_lists import CheckedList, CheckedRow, Outline
+from fieldcam.types.checked_lists import Outline, StoredList, StoredRow
 
 HEADER = Header(device="a", seq=1, logical_time=1, moment=Moment(START, "boot", 0))
 ID = "a" * 32
@@ -80,9 +80,9 @@ def test_invalid_header_is_refused(header: dict[str, object]) -> None:
 
 @given(st.integers(0, 2**31), st.binary(min_size=1, max_size=4))
 def test_fuzz_changed_entry_is_refused_or_has_another_id(place: int, noise: bytes) -> None:
-    row = CheckedRow(1, ((ID, (100, 100)),), Outline(ID, made_fruitlet(0, (100.0, 100.0))))
+    row = StoredRow(1, ((ID, (100, 100)),), Outline(ID, made_fruitlet(0, (100.0, 100.0))))
     stated = (
-        events.ListStored(ID, 11, CheckedList((ID,), (row,)), "edited"),
+        events.ListStored(ID, 11, StoredList((ID,), (row,)), "edited"),
         events.Kept(ID),
     )
     content = encode_entry(HEADER, stated)

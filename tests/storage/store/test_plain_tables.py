@@ -10,7 +10,15 @@ import pytest
 from support.requests import CONFIRM, apply
 from support.walks.grown import DAYS, grown_field
 from support.walks.live import PATIENCE_S, make_walk_result, open_walk_harness
-from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, select, small_store
+from support.walks.stored import (
+    FIRST_DAY,
+    StoredWalk,
+    dump,
+    forget_caches,
+    raw_pair,
+    select,
+    small_store,
+)
 
 import fieldcam
 from fieldcam.season.commands.visit import OpenVisit
@@ -30,8 +38,8 @@ from fieldcam.storage.journal.events import (
     VisitRedated,
 )
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.storage.store.store import Store
-from fieldcam.storage.store.tables import TABLES, load_route, update_tables
+from fieldcam.storage.store.tables import load_route, update_tables
+from fieldcam.tracking import tracker
 from fieldcam.workflows.walk.messages import Done
 
 SIZES = "SELECT date, tag, number, diameter_mm, rate_mm_per_day FROM fruitlets ORDER BY 1, 2, 3"
@@ -42,10 +50,6 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
     with small_store(grown_field(tmp_path)) as store:
         update_tables(store)
         yield StoredWalk(store, range(100, 200))
-
-
-def dump(store: Store) -> dict[str, list[str]]:
-    return {name: sorted(map(repr, select(store, f"SELECT * FROM {name}"))) for name in TABLES}
 
 
 def test_fruitlets_have_the_sizes_and_rates_of_the_forecast(walk: StoredWalk) -> None:
@@ -100,12 +104,11 @@ def test_only_changed_clusters_are_tracked_again(walk: StoredWalk) -> None:
     walk.store.append(Sprayed(walk.block, FIRST_DAY, "NAA"))
     walk.store.append(Counted(walk.visit(), 12, 0))
     forget_caches()
-    with patch.object(
-        StoredSeason, "track", autospec=True, side_effect=StoredSeason.track
-    ) as track:
+    with patch.object(tracker, "propose_list", side_effect=tracker.propose_list) as propose:
         update_tables(walk.store)
         forecast_block(walk.season)
-    assert [each.args[1] for each in track.call_args_list] == [12]
+    tags = {view.result.tag.id for call in propose.call_args_list for view in call.args[0].views}
+    assert propose.called and tags <= {12}
     assert select(walk.store, "SELECT DISTINCT tag FROM corrections WHERE kind = 'Counted'") == [
         (12,)
     ]
@@ -127,13 +130,6 @@ def test_another_version_of_the_tracker_rebuilds_the_tables(walk: StoredWalk) ->
     with patch("fieldcam.storage.store.tables.get_code_version", return_value="next"):
         update_tables(walk.store)
     assert dump(walk.store) == before
-
-
-def test_corrupted_cache_of_lists_is_not_used(walk: StoredWalk) -> None:
-    before = walk.season.load_lists(11)
-    walk.store.database.execute("UPDATE lists SET lists = replace(lists, '12.0', '13.0')")
-    forget_caches()
-    assert walk.season.load_lists(11) == before
 
 
 def test_updating_step_by_step_equals_building_at_once(walk: StoredWalk) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from support.cli import Capture, run
 from support.requests import apply, on
-from support.walks.stored import read_files
+from support.walks.stored import delete_database, forget_caches, read_files
 
 import fieldcam
 from fieldcam.errors import StorageFullError
@@ -63,6 +63,21 @@ def test_a_folder_shows_what_its_release_showed(tmp_path: Path, number: int) -> 
     assert query(data, FRUITLETS) == read_expected(number)
     assert (data / LOG_NAME).read_bytes().startswith(log)
     assert json.loads((data / MARKER_NAME).read_text())["schema"] == FORMAT
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("number", FORMATS)
+def test_old_lists_are_stored_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int
+) -> None:
+    data = unpack(tmp_path, number)
+    query(data, FRUITLETS)
+    log = (data / LOG_NAME).read_bytes()
+    delete_database(data)
+    forget_caches()
+    monkeypatch.delattr("fieldcam.tracking.tracker.propose_list")
+    assert query(data, FRUITLETS) == read_expected(number)
+    assert (data / LOG_NAME).read_bytes() == log
 
 
 @pytest.mark.integration

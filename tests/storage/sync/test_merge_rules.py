@@ -282,7 +282,7 @@ def test_new_route_keeps_the_clusters_that_have_caliper_sizes(tmp_path: Path) ->
 def read_season(laptop: Laptop) -> object:
     with laptop.opened() as store:
         season = store.choose_season("North")
-        return describe(season), load_clusters(season)
+        return describe(season), {tag: k.all_by_day for tag, k in load_clusters(season).items()}
 
 
 @pytest.mark.integration

@@ -9,8 +9,9 @@ import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.editing import EditableList
+from fieldcam.tracking.listing import collect_tracks, select_known
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ScanInput, Track, View, locate_refs
+from fieldcam.tracking.tracks import Association, ScanInput, SizeRule, Track, View, locate_refs
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -219,8 +220,10 @@ def list_track_ids(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
     return [tuple(p.detection for v in t.visits.values() for p in v.refs) for t in tracks]
 
 
-def track(*visits: ScanInput) -> tuple[Track, ...]:
-    return track_fruitlets(visits).tracks
+def track(
+    *visits: ScanInput, method: Association = Association.GEOMETRY, rule: SizeRule | None = None
+) -> tuple[Track, ...]:
+    return tuple(collect_tracks(select_known(track_fruitlets(visits, method, rule))))
 
 
 def locate_sphere(sphere: int, *scans: ScanInput) -> Pixels:

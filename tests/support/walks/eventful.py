@@ -3,16 +3,15 @@
 from datetime import date
 
 from fieldcam.storage.journal import events as e
-from fieldcam.types import Answer, EntryId, Flag, ReasonCode, Setting, Status
+from fieldcam.types import Answer, EntryId, Flag, Presence, ReasonCode, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.checked_lists import (
-    Absence,
-    CheckedList,
-    CheckedRow,
+    Author,
     Confirmation,
-    Match,
-    MissingRow,
+    Link,
     Outline,
+    StoredList,
+    StoredRow,
 )
 from fieldcam.types.warps import PixelWarp
 from support.factories.results import encoded, made_fruitlet
@@ -22,18 +21,22 @@ from support.walks.stored import FIRST_DAY, StoredWalk
 HOSTILE = "'; DROP TABLE journal; --\0\t\\N \N{GREEN APPLE}"
 
 
-def build_later_list(earlier: EntryId, view: EntryId) -> CheckedList:
+def build_later_list(earlier: EntryId, view: EntryId) -> StoredList:
     """Return a second visit's list, with the statements that only such a list can hold."""
-    return CheckedList(
+
+    def link(number: int) -> Link:
+        return Link(number, ((earlier, (70 + 30 * number, 100)),), 1.0, Author.PERSON)
+
+    return StoredList(
         views=(view,),
         rows=(
-            CheckedRow(1, ((view, (100, 100)),), is_accepted=True),
-            CheckedRow(2, ((view, (130, 100)),), match=Match(2, ((earlier, (130, 100)),))),
-            CheckedRow(3, earlier=((earlier, (160, 100)),)),
+            StoredRow(1, ((view, (100, 100)),), is_accepted=True),
+            StoredRow(2, ((view, (130, 100)),), link=link(2)),
+            StoredRow(3, link=link(3), made_by=Author.PERSON),
+            StoredRow(4, link=link(4), made_by=Author.PERSON, presence=Presence.FALLEN),
         ),
         unlisted=((view, (160, 100)), (view, (190, 100))),
         confirmation=Confirmation.COMPLETE,
-        missing=(MissingRow(4, Absence.STATED_FALL, ((earlier, (190, 100)),)),),
         counted=3,
         same_cluster=((earlier, (100, 100)), (view, (100, 100))),
     )
@@ -48,9 +51,9 @@ def add_every_kind(walk: StoredWalk) -> None:
     store.save_result(blurred.key, encoded(flawed), 400.0)
     again = store.save_result(other, encoded(make_walk_result(12, 4)), 400.0, is_comparison=True)
     calibration = store.save_calibration(b"a calibration")
-    rows = (CheckedRow(1, ((other, (130, 100)),), is_added=True),)
-    checked = CheckedList(
-        (other,), rows, (CheckedRow(2, ((other, (100, 100)),)),), confirmation=Confirmation.COMPLETE
+    rows = (StoredRow(1, ((other, (130, 100)),), made_by=Author.PERSON),)
+    checked = StoredList(
+        (other,), rows, (StoredRow(2, ((other, (100, 100)),)),), confirmation=Confirmation.COMPLETE
     )
     for event in (
         e.SignedIn(),
@@ -90,8 +93,9 @@ def add_every_kind(walk: StoredWalk) -> None:
     )
     fruit = made_fruitlet(0, (100.0, 130.0), 7.0, flags=(Flag.MANUAL,))
     outline = Outline(blurred.key, fruit)
-    outlined = CheckedList((blurred.key,), (CheckedRow(1, ((blurred.key, (100, 130)),), outline),))
+    outlined = StoredList((blurred.key,), (StoredRow(1, ((blurred.key, (100, 130)),), outline),))
     store.append(e.ListStored(first, 22, outlined, "fruitlet 1 marked on the photo"))
     store.append(e.Remeasured(blurred.key, outline.key, fruit, calibration.name))
     store.append(e.Recalibrated(blurred.key, calibration, corrected.file.name, warp))
     store.append(e.Undone(store.append(e.Skipped(later, 22))))
+    store.save_lists(walk.season, [12])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fieldcam.storage.journal.events import Kept, ListStored
 from fieldcam.types import TagPose
-from fieldcam.types.checked_lists import CheckedList, CheckedRow, Confirmation, Match
+from fieldcam.types.checked_lists import Author, Confirmation, Link, StoredList, StoredRow
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded, to_pixel
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
@@ -51,9 +51,9 @@ def photograph(
     earlier = {row.number: row.pixels for scan in scans for row in scan.checked.rows}
     rows = []
     for number, fruitlet in enumerate(result.fruitlets, 1):
-        match = Match(number, earlier[number]) if number in earlier else None
-        rows.append(CheckedRow(number, ((capture, to_pixel(fruitlet.center_px)),), match=match))
-    checked = CheckedList((capture,), tuple(rows), confirmation=Confirmation.MEMBERS)
+        link = Link(number, earlier[number], 1.0, Author.PERSON) if number in earlier else None
+        rows.append(StoredRow(number, ((capture, to_pixel(fruitlet.center_px)),), link=link))
+    checked = StoredList((capture,), tuple(rows), confirmation=Confirmation.MEMBERS)
     walk.store.append(Kept(capture), ListStored(visit, tag_id, checked, "confirmed"))
     return capture
 

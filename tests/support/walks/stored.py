@@ -28,7 +28,7 @@ from fieldcam.storage.store.captures import read_result_file, save_file
 from fieldcam.storage.store.folder import DATABASE_NAME, DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, StoreReader, open_store
-from fieldcam.storage.store.tables import build_capture_row
+from fieldcam.storage.store.tables import TABLES, build_capture_row
 from fieldcam.types import (
     DataKind,
     EntryId,
@@ -191,6 +191,10 @@ def tamper(folder: Path, *statements: str) -> None:
         for statement in statements:
             assert database.execute(statement).rowcount
         database.commit()
+
+
+def dump(store: Store) -> dict[str, list[str]]:
+    return {name: sorted(map(repr, select(store, f"SELECT * FROM {name}"))) for name in TABLES}
 
 
 def delete_database(folder: Path) -> None:

@@ -3,14 +3,14 @@
 import asyncio
 import json
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from itertools import product
 from pathlib import Path
-from typing import Any
 
 import pytest
+from msgspec import structs
 from support.cli import Capture, run
 from support.factories.results import encoded, make_analysis_result
 from support.factories.states import AIM, in_folder
@@ -26,8 +26,7 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import Analyzed, SettingChanged, Sprayed
-from fieldcam.tracking.tracker import Tracking, track_fruitlets
-from fieldcam.tracking.tracks import ScanInput
+from fieldcam.tracking.tracker import propose_list
 from fieldcam.types import DataKind, Setting
 from fieldcam.ui.tui.screens.forecast_screen import BaseForecastScreen
 from fieldcam.ui.tui.widgets.basic import Table
@@ -53,17 +52,18 @@ class Grown:
             replace(state, route=state.season.build_route(state.day)), kind=DataKind.SIMULATED
         )
 
-    def track(self, scans: Sequence[ScanInput], *options: Any) -> Tracking:  # noqa: ANN401
-        """Track a cluster, but make every match of fruitlet 3 uncertain."""
-        tag = scans[0].views[0].result.tag
-        assert tag is not None
-        self.tracked.append(tag.id)
-        self.on_tracking(tag.id)
-        tracking = track_fruitlets(scans, *options)
-        visits = tracking.tracks[2].visits
-        for day, each in list(visits.items())[1:]:
-            visits[day] = replace(each, sighting=replace(each.sighting, confidence=0.6))
-        return tracking
+    def propose(self, scan, earlier, *options):
+        """Propose a list, but make every match of fruitlet 3 uncertain."""
+        stored = propose_list(scan, earlier, *options)
+        if not scan.views:
+            return stored
+        if (tag_id := scan.views[0].result.tag.id) not in self.tracked[-1:]:
+            self.tracked.append(tag_id)
+            self.on_tracking(tag_id)
+        rows = list(stored.rows)
+        if earlier:
+            rows[2] = structs.replace(rows[2], link=structs.replace(rows[2].link, confidence=0.6))
+        return structs.replace(stored, rows=tuple(rows))
 
 
 def grow(made: StoredWalk, tag_id: int, day: int) -> None:
@@ -75,7 +75,7 @@ def grow(made: StoredWalk, tag_id: int, day: int) -> None:
 def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
     with small_store(tmp_path) as store:
         found = Grown(StoredWalk(store))
-        monkeypatch.setattr("fieldcam.tracking.tracker.track_fruitlets", found.track)
+        monkeypatch.setattr("fieldcam.tracking.tracker.propose_list", found.propose)
         for day, tag_id in product(DAYS, found.made.tags):
             grow(found.made, tag_id, day)
         yield found

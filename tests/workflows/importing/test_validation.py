@@ -206,7 +206,7 @@ def test_importing_and_withdrawing_changes_no_list_and_no_forecast(
     def describe() -> object:
         with open_read_only(phone.data) as store:
             season = store.choose_season("North")
-        lists = {tag_id: season.track(tag_id).by_day for tag_id in season.route}
+        lists = {tag_id: season.load_lists(tag_id).by_day for tag_id in season.route}
         return lists, season.tag_size_mm, repr(forecast_block(season).prediction)
 
     phone.folder = tmp_path_factory.mktemp("phone")

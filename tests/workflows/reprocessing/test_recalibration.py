@@ -252,7 +252,8 @@ def test_correction_syncs_with_a_crew_that_did_not_know_of_it(farm: Farm, tmp_pa
         farm.correct()
         send_all(farm.store, crew)
         assert farm.list_sizes() == scaled(1, 3, 4, 5)
-        assert theirs.now.season.track(TAG) == farm.visit.now.season.track(TAG)
+        day = farm.visit.now.day
+        assert theirs.now.season.load_list(TAG, day) == farm.visit.now.season.load_list(TAG, day)
 
 
 def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> None:

@@ -80,7 +80,9 @@ def test_tracking_uses_corrected_tag_size(store: Store) -> None:
     walk.accept(walk.visit(), 11)
     before = walk.season
     store.append(SettingChanged(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
-    assert walk.season.compute_key(11) != before.compute_key(11), "the cluster is tracked again"
+    assert walk.season.load_lists(11).bases != before.load_lists(11).bases, (
+        "the cluster is tracked again"
+    )
     near, far = (each.load_scans(11)[0].views[0].result.tag for each in (before, walk.season))
     assert near is not None and far is not None
     assert near.range_mm is not None and far.range_mm == 2 * near.range_mm

@@ -14,13 +14,13 @@ from fieldcam.storage.journal.events import CaptureEvent, Event, Exclusion, Undo
 from fieldcam.storage.journal.old_formats import format3
 from fieldcam.types import Action, Answer, Detection, EntryId
 from fieldcam.types.checked_lists import (
-    CheckedList,
-    CheckedRow,
     Confirmation,
     Id,
     Number,
     Pixel,
     Pixels,
+    StoredList,
+    StoredRow,
 )
 from fieldcam.types.serialization import check_detection
 from fieldcam.types.warps import PixelWarp
@@ -193,11 +193,9 @@ def convert_events(stored: Sequence[Event], block: EntryId | None) -> Iterator[E
 
 
 def _convert_confirmation(event: ListConfirmed) -> ConfirmedList:
-    rows = tuple(
-        CheckedRow(row.number, row.pixels, is_added=not row.pixels) for row in event.fruitlets
-    )
+    rows = tuple(StoredRow(row.number, row.pixels) for row in event.fruitlets)
     own = tuple(at for row in rows for at in row.pixels)
-    checked = CheckedList(
+    checked = StoredList(
         event.captures,
         rows,
         confirmation=Confirmation.COMPLETE if event.is_complete else Confirmation.MEMBERS,
@@ -206,4 +204,6 @@ def _convert_confirmation(event: ListConfirmed) -> ConfirmedList:
     )
     summary = "called bare" if checked.is_bare else "list confirmed"
     other_cluster = event.earlier if event.is_same_cluster is False and rows else ()
-    return ConfirmedList(event.visit, event.tag_id, checked, summary, not rows, other_cluster)
+    return ConfirmedList(
+        event.visit, event.tag_id, checked, summary, not rows, other_cluster=other_cluster
+    )

@@ -5,23 +5,26 @@ such entry names its row by the pixels of all of that row's detections.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Annotated
+from typing import Annotated, Literal
 
 import msgspec
 from msgspec import Meta
 from msgspec.structs import asdict, replace
 
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.events import Event, Millimeters, UndoScope
-from fieldcam.types import EntryId
+from fieldcam.storage.journal.events import Event, UndoScope
+from fieldcam.types import EntryId, Presence
 from fieldcam.types.checked_lists import (
-    CheckedList,
-    CheckedRow,
+    Author,
     Confirmation,
     Id,
+    Link,
+    Millimeters,
     Number,
     PixelRef,
     Pixels,
+    StoredList,
+    StoredRow,
 )
 
 
@@ -132,10 +135,22 @@ class _Confirmation(msgspec.Struct, frozen=True):
     is_complete: bool
 
 
-class _CheckedList(CheckedList, frozen=True):
+class _Row(StoredRow, frozen=True):
+    """A member of a list, or else a missing fruitlet with its `absence`."""
+
+    is_added: bool = False
+    earlier: Pixels = ()
+    """The earlier detections of a fruitlet that no photo shows."""
+    match: Link | None = None
+    absence: Literal["stated_fall", "inferred_fall", "not_seen"] | None = None
+
+
+class _CheckedList(StoredList, frozen=True):
     """A list of format 3 or 4. No value of one can be taken for a value of the other."""
 
-    removed: tuple[CheckedRow | PixelRef, ...] = ()  # type: ignore[assignment]
+    rows: tuple[_Row, ...] = ()
+    missing: tuple[_Row, ...] = ()
+    removed: tuple[StoredRow | PixelRef, ...] = ()  # type: ignore[assignment]
     unlisted: Pixels | None = None  # type: ignore[assignment]
     confirmation: Confirmation | _Confirmation | None = None  # type: ignore[assignment]
     highest_number: Annotated[int, Meta(ge=0, le=999)] = msgspec.field(
@@ -170,27 +185,37 @@ def convert_event(event: Event, entry: EntryId) -> Iterator[Event]:
             yield event
 
 
-def _convert_list(old: _CheckedList) -> CheckedList:
-    rows = old.rows
+def _convert_list(old: _CheckedList) -> StoredList:
+    rows = tuple(map(_convert_row, old.rows))
     if old.accepted_gain is not None:
         rows = tuple(replace(row, is_accepted=True) for row in rows)
     removed = [
-        row if isinstance(row, CheckedRow) else CheckedRow(None, (row,)) for row in old.removed
+        row if isinstance(row, StoredRow) else StoredRow(None, (row,)) for row in old.removed
     ]
     if old.highest_number:  # A removed row keeps its number from being given out again.
-        removed.append(CheckedRow(old.highest_number))
+        removed.append(StoredRow(old.highest_number))
     changed = {
-        "rows": rows,
+        "rows": (*rows, *map(_convert_row, old.missing)),
         "removed": tuple(removed),
         "unlisted": old.unlisted or (),
         "confirmation": _convert_confirmation(old.confirmation, rows),
     }
-    kept = {name: getattr(old, name) for name in CheckedList.__struct_fields__}
-    return CheckedList(**kept | changed)
+    kept = {name: getattr(old, name) for name in StoredList.__struct_fields__}
+    return StoredList(**kept | changed)
+
+
+def _convert_row(old: _Row) -> StoredRow:
+    stated = old.match if old.pixels else Link(old.number, old.earlier)
+    link = stated and replace(stated, confidence=1.0, made_by=Author.PERSON)
+    made_by = Author.PERSON if old.is_added or old.absence == "stated_fall" else Author.TRACKER
+    absence = Presence.NOT_SEEN if old.absence == "not_seen" else Presence.FALLEN
+    presence = Presence.SEEN if old.absence is None else absence
+    row = StoredRow(old.number, old.pixels, old.outline, link, made_by, presence)
+    return replace(row, is_accepted=old.is_accepted)
 
 
 def _convert_confirmation(
-    old: Confirmation | _Confirmation | None, rows: Sequence[CheckedRow]
+    old: Confirmation | _Confirmation | None, rows: Sequence[StoredRow]
 ) -> Confirmation | None:
     if not isinstance(old, _Confirmation):
         return old

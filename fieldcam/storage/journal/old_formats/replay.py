@@ -15,14 +15,12 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, EventT, Statement
 from fieldcam.storage.journal.old_formats import format2, format3
 from fieldcam.storage.journal.season import Capture, Cluster, Facts, Scan
-from fieldcam.tracking.tracks import ScanInput, View, find_refs, locate_refs
-from fieldcam.types import Answer, Status
+from fieldcam.tracking.tracks import ScanInput, View, find_refs
+from fieldcam.types import Answer, EntryId, Presence, SizeSource, Status
 from fieldcam.types.checked_lists import (
-    Absence,
-    CheckedList,
-    CheckedRow,
+    Author,
     Confirmation,
-    MissingRow,
+    Link,
     Outline,
     PixelRef,
     Pixels,
@@ -83,6 +81,13 @@ def list_named_pixels(scan: Scan, cluster: Cluster) -> Pixels:
     return tuple(at for entry in _iter_row_entries(scan, cluster) for at in entry.pixels)
 
 
+def list_old_entries(scan: Scan) -> list[EntryId]:
+    """Return the IDs of the entries of earlier formats in which a person corrected a scan."""
+    facts = scan.facts, *(capture.facts for capture in scan.active)
+    old = (stated for k in facts for stated in k.statements if stated.entry.is_old)
+    return [stated.entry.id for stated in old if stated.event.describe()]
+
+
 def restore_scan(
     scan: Scan, cluster: Cluster, inputs: Sequence[ScanInput], follow: Callable[[Pixels], Pixels]
 ) -> ScanInput:
@@ -110,33 +115,43 @@ def restore_scan(
     if not (taps or entries or is_same or is_unfinished or is_disowned or numbered):
         return current
     from fieldcam.tracking.editing import EditableList  # This loads SciPy.
+    from fieldcam.tracking.tracker import complete_scans
 
     if is_unfinished:
         current = _tie_hidden_rows(current, scan, cluster)
-    editable = EditableList.track([*inputs[:-1], current], scan.day)
+    editable = EditableList.open(complete_scans(inputs[:-1], [current]), scan.day)
     if not editable.listed.used:
         return current
     if is_disowned:
         return editable.mark_other_cluster().scan
     if is_unfinished:
-        editable = editable.store(current.checked)  # This notes the fruit that it left out.
-    if current.checked.is_bare:
+        editable = editable.store(current.stored)  # This notes the fruit that it left out.
+    if current.stored.is_bare:
         return editable.scan
     for tap in taps:
-        editable = _apply_tap(editable, tap)
+        editable = _relink(_apply_tap(editable, tap))
     if is_same:
         editable = editable.mark_same_cluster()
     for entry in entries:
-        editable = _apply_entry(editable, dataclasses.replace(entry, pixels=follow(entry.pixels)))
+        entry = dataclasses.replace(entry, pixels=follow(entry.pixels))
+        editable = _relink(_apply_entry(editable, entry))
     editable = _keep_stored_links(editable, numbered)
 
-    before = current.checked
-    if is_same or is_unfinished:
-        editable = editable.confirm(is_at_tree=before.confirmation is Confirmation.COMPLETE)
-    elif before.confirmation is not None:  # An edit ends a confirmation, but an entry did not.
-        missing = tuple(dict.fromkeys((*before.missing, *editable.scan.checked.missing)))
-        editable = _change(editable, confirmation=before.confirmation, missing=missing)
+    # An edit ends a confirmation, but an entry did not.
+    confirmation = current.stored.confirmation
+    if is_same or confirmation is not None:
+        is_at_tree = is_unfinished and confirmation is Confirmation.COMPLETE
+        editable = editable.confirm(is_at_tree)
+    if confirmation is not None and not is_unfinished:
+        editable = editable.store(replace(editable.scan.stored, confirmation=confirmation))
     return dataclasses.replace(editable.scan, disagreement=current.disagreement)
+
+
+def _relink(editable: "EditableList") -> "EditableList":
+    """Propose a list's links again, as the earlier versions did after every correction."""
+    if not editable.scan.is_touched:
+        return editable
+    return editable.store(editable.scan.stored.open_links())
 
 
 def _is_disowned(scan: Scan, cluster: Cluster) -> bool:
@@ -190,11 +205,11 @@ def _tie_sheet(sheet: ScanInput, scan: Scan, cluster: Cluster) -> ScanInput:
 def _tie_hidden_rows(photos: ScanInput, scan: Scan, cluster: Cluster) -> ScanInput:
     """Give the hidden rows of format 2's list the earlier detections that had their numbers."""
     numbered = _list_numbered(cluster, _list_earlier(scan, cluster))
-    rows = (
-        row if row.pixels else replace(row, earlier=numbered.get(row.number or 0, ()))
-        for row in photos.checked.rows
-    )
-    return photos.with_list(replace(photos.checked, rows=tuple(rows)))
+    rows = []
+    for row in photos.stored.rows:
+        link = Link(row.number, numbered.get(row.number or 0, ()), 1.0, Author.PERSON)
+        rows.append(row if row.pixels else replace(row, link=link, made_by=Author.PERSON))
+    return photos.with_list(replace(photos.stored, rows=tuple(rows)))
 
 
 def _iter_row_entries(
@@ -265,7 +280,10 @@ def _apply_tap(editable: "EditableList", tap: events.CaptureEvent) -> "EditableL
         row = next((row for row in listed.fruitlets if tapped.intersection(row.refs)), None)
         return editable if row is None else editable.exclude(row)
     refs = next((refs for refs in listed.unlisted if tapped.intersection(refs)), None)
-    return editable if refs is None else editable.include(refs)
+    if refs is None:
+        return editable
+    editable = editable.include(refs)
+    return editable.choose_cluster(editable.listed.numbers[refs[0]])
 
 
 def _find_rows(
@@ -294,10 +312,8 @@ def _apply_entry(editable: "EditableList", entry: _RowEntry) -> "EditableList":
     else:
         row = earlier or next((k for k in listed.fruitlets if _is_added(k, entry.number)), None)
     if row is not None and not row.is_present and entry.has_fallen:
-        views = [view for scan in editable.scans for view in scan.views]
-        fall = MissingRow(row.number, Absence.STATED_FALL, locate_refs(views, row.earlier_refs))
-        editable = editable.snapshot()
-        return _change(editable, missing=(*editable.scan.checked.missing, fall))
+        link = editable.build_link(row)
+        return _change(editable, row.number, link=link, made_by=Author.PERSON)
 
     is_on_tree = entry.diameter_mm is not None or entry.is_hidden
     if row is not None:
@@ -305,34 +321,25 @@ def _apply_entry(editable: "EditableList", entry: _RowEntry) -> "EditableList":
         editable = editable.add_hidden(row) if is_on_tree and not row.is_present else editable
     elif is_on_tree:
         number = listed.next_number if listed.find(entry.number) else entry.number
-        editable = editable.snapshot()
-        added = CheckedRow(number, is_added=True)
-        editable = _change(editable, rows=(*editable.scan.checked.rows, added))
+        editable = editable.add_hidden(ListedFruitlet(number, Presence.SEEN))
     has_size = row is not None and row.diameter_mm is not None
     if entry.diameter_mm is None or (entry.is_check and has_size):
         return editable
-    editable = editable.snapshot()
-    rows = (
-        replace(other, caliper_mm=entry.diameter_mm) if other.number == number else other
-        for other in editable.scan.checked.rows
-    )
-    return _change(editable, rows=tuple(rows))
+    size = {"presence": Presence.SIZED, "diameter_mm": entry.diameter_mm, "sd_mm": None}
+    return _change(editable, number, **size, source=SizeSource.CALIPERS, is_circled=False)
 
 
 def _keep_stored_links(editable: "EditableList", numbered: dict[int, Pixels]) -> "EditableList":
     """Give rows the earlier fruitlets that format 2 stored for them, where the tracker differs."""
+    guesses = {}
     for number, pixels in numbered.items():
         shown, earlier = _find_rows(editable, _RowEntry(number, pixels))
-        if shown is None or earlier is None or earlier is shown:
-            continue
-        editable = editable.match(shown, earlier)
-        rows = (
-            replace(row, match=replace(row.match, is_guess=True))
-            if row.match is not None and row.number == earlier.number
-            else row
-            for row in editable.scan.checked.rows
-        )
-        editable = _change(editable, rows=tuple(rows))
+        if shown is not None and earlier is not None and earlier is not shown:
+            guesses[earlier.number] = editable.build_link(earlier)
+            editable = _relink(editable.match(shown, earlier))
+    for number, link in guesses.items():  # No person made them, so they give no growth rate.
+        guess = replace(link, confidence=0.0, made_by=Author.TRACKER)
+        editable = _change(editable, number, link=guess)
     return editable
 
 
@@ -358,13 +365,13 @@ def _apply_match(
     namesake = editable.listed.find(entry.number)
     if number == entry.number or (namesake is not None and namesake.before is not None):
         return editable
-    editable = editable.snapshot()
     swap = {number: entry.number, entry.number: number}
-    rows = editable.scan.checked.rows
-    swapped = (replace(row, number=swap.get(row.number or 0, row.number)) for row in rows)
-    return _change(editable, rows=tuple(swapped))
+    draft = editable.draft
+    swapped = (replace(row, number=swap.get(row.number or 0, row.number)) for row in draft.rows)
+    return editable.store(replace(draft, rows=tuple(swapped)))
 
 
-def _change(editable: "EditableList", **fields: object) -> "EditableList":
-    checked: CheckedList = replace(editable.scan.checked, **fields)
-    return editable.store(checked)
+def _change(editable: "EditableList", number: int, **fields: object) -> "EditableList":
+    draft = editable.draft
+    rows = (replace(row, **fields) if row.number == number else row for row in draft.rows)
+    return editable.store(replace(draft, rows=tuple(rows)))
