@@ -425,6 +425,25 @@ class VisitRedated(VisitEvent, frozen=True):
         return f"visit dated {self.day}"
 
 
+class Refiled(VisitEvent, frozen=True):
+    """Some entries were written under a wrong date, and belong to this visit."""
+
+    undo = UndoScope.WALK, "moving the photos to this day"
+    entries: tuple[Id, ...]
+    revoked: tuple[Id, ...] = ()
+    """The entries that only the wrong date had caused, such as a retake. They count as undone."""
+
+    def describe(self) -> str:
+        return "photos moved here from a wrong date"
+
+
+class BlockConfirmed(VisitEvent, frozen=True):
+    """The operator said that they are in this block, at a tag that other blocks have too."""
+
+    undo = UndoScope.WALK, "the answer about the block"
+    tag_id: Count
+
+
 class Moved(VisitEvent, frozen=True):
     """The operator went to a cluster, or to a tree whose next tag is not known yet."""
 
@@ -559,6 +578,12 @@ class Skipped(ScanEvent, frozen=True):
 
     def describe(self) -> str:
         return "skipped"
+
+
+class DateConfirmed(ScanEvent, frozen=True):
+    """The operator said that the scan's photos so far are of one day, although the sizes differ."""
+
+    undo = UndoScope.WALK, "the answer about the date"
 
 
 class CalipersFinished(ScanEvent, frozen=True):

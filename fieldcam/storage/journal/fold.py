@@ -9,6 +9,7 @@
 5. An event whose visit or capture has not arrived waits, and is counted.
 6. A withdrawn capture is inactive, and so is a statement or a visit that depends only on withdrawn
    captures.
+7. An entry that was refiled counts as if it had been written on the other visit.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -21,6 +22,8 @@ from datetime import date, datetime
 from functools import lru_cache
 from itertools import chain, groupby
 from operator import attrgetter
+
+from msgspec import structs
 
 from fieldcam._util.text import normalize_name
 from fieldcam.storage.journal import events
@@ -134,22 +137,36 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
 def _drop_undone(entries: Iterable[Entry]) -> tuple[list[Entry], list[Entry]]:
     """Return the distinct entries that were not undone, and apart from them the undos that hold.
 
-    Both are sorted oldest first.
+    Both are sorted oldest first. A refiled entry is returned with its new visit.
     """
     distinct = {entry.id: entry for entry in entries}
     active = []
     undos = []
     undone: set[EntryId | None] = set()
+    refiled: dict[EntryId, EntryId] = {}
     for entry in sorted(distinct.values(), key=attrgetter("order"), reverse=True):
         if entry.id in undone:
             continue
         # An entry has no events if all of them are of kinds that only a later version knows.
-        if entry.events and isinstance(entry.events[0], events.Undone):
+        first = entry.events[0] if entry.events else None
+        if isinstance(first, events.Refiled):
+            undone.update(first.revoked)
+            refiled = dict.fromkeys(first.entries, first.visit) | refiled
+        if isinstance(first, events.Undone):
             undos.append(entry)
             undone.update(event.parent for event in entry.events)
         else:
-            active.append(entry)
+            active.append(_refile(entry, refiled[entry.id]) if entry.id in refiled else entry)
     return [entry for entry in reversed(active) if entry.id not in undone], undos[::-1]
+
+
+@lru_cache(maxsize=CACHED_CAPTURES)
+def _refile(entry: Entry, visit: EntryId) -> Entry:
+    moved = (
+        structs.replace(event, visit=visit) if isinstance(event, events.VisitEvent) else event
+        for event in entry.events
+    )
+    return structs.replace(entry, events=tuple(moved))
 
 
 def _group_by_subject(entries: Iterable[Entry]) -> dict[Hashable, list[Statement[Event]]]:

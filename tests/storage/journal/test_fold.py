@@ -16,7 +16,7 @@ from fieldcam.types import Answer, EntryId, Setting
 
 RETAKEN = e.Exclusion.RETAKEN
 TARGET = Setting.TARGET_FRUIT_PER_TREE
-KINDS = "pull take decide tag undo set plan redate answer number rename skip".split()  # noqa: SIM905
+KINDS = "pull take decide tag undo set plan redate refile answer number rename skip".split()  # noqa: SIM905
 STEPS = st.lists(
     st.tuples(st.integers(0, 2), st.sampled_from(KINDS), st.integers(0, 5), st.integers(0, 2)),
     min_size=10,
@@ -43,6 +43,7 @@ def act(crews: Sequence[Crew], who: int, kind: str, one: int, other: int) -> Non
         "set": e.SettingChanged(block, TARGET, one or None),
         "plan": e.RoutePlanned(block, (tag_id, 3 + other)),
         "redate": e.VisitRedated(visit, FIRST_DAY + timedelta(one)),
+        "refile": e.Refiled(visit, (capture,), tuple(undoable[-1:] * (one % 2))),
         "answer": e.Missing(visit, tag_id, number=1, answer=list(Answer)[one % 2]),
         "number": e.Calipered(visit, tag_id, number=one + 1, diameter_mm=9.0 + other),
         "rename": e.BlockRenamed(block, ("North", "South")[one % 2]),
@@ -123,6 +124,22 @@ def test_events_wait_for_their_subject(lost: type[e.Event], waiting: int) -> Non
     crew.write(e.Skipped(crew.visit(), 12))
     season = fold((each for each in crew.entries if type(each.events[0]) is not lost), crew.block)
     assert (season.captures, season.waiting, crew.season.waiting) == ({}, waiting, 0)
+
+
+def test_refiled_work_counts_on_the_other_visit_until_that_is_undone() -> None:
+    crew = Crew("a")
+    first = crew.take(11)
+    retake = crew.write(e.PassExcluded(crew.block, (first,), RETAKEN))
+    second, skip = crew.take(11), crew.write(e.Skipped(crew.visit(), 12))
+    later = crew.visit(4)
+    before = describe(crew.season)
+    refiled = crew.write(e.Refiled(later, (second, skip), (retake,)))
+    season = crew.season
+    scans = season.get_cluster(11).scans.values()
+    assert [[photo.id for photo in scan.active] for scan in scans] == [[first], [second]]
+    assert list(season.get_cluster(12).scans) == [season.days[later]]
+    crew.write(e.Undone(refiled))
+    assert describe(crew.season) == before
 
 
 def test_undo_that_arrives_first_still_counts() -> None:
