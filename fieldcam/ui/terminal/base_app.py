@@ -193,6 +193,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     """What the top bar says about the sync."""
     is_sync_waiting = False
     """Whether that is a failure or a question, which the top bar highlights."""
+    question_label = ""
+    """What the top bar says instead, while a walk's question waits."""
 
     def __init__(self, appearance: Appearance = DEFAULT_APPEARANCE) -> None:
         """Create the app, with the colors and other switches that were last chosen."""
