@@ -29,7 +29,10 @@ from support.walks.stored import StoredWalk, forget_caches, small_store
 from fieldcam.errors import StorageFullError
 from fieldcam.season.commands import calipers, captures, counts, navigation, undo
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
+from fieldcam.season.commands.foreign_tags import ForeignTag
+from fieldcam.season.commands.questions import Growth
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
+from fieldcam.storage.journal.events import Exclusion, PassExcluded
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer
@@ -39,6 +42,7 @@ from fieldcam.ui.views.walk import WalkView
 from fieldcam.workflows.importing.requests import Progress, UserAnswer
 from fieldcam.workflows.importing.run import run_import, withdraw_import
 from fieldcam.workflows.walk import messages
+from fieldcam.workflows.walk.misdating import refile
 from seasons.checks import (
     check_folder,
     check_stop,
@@ -98,10 +102,9 @@ class Crew:
             walk.harness.store.close()
             failures = [event for event in walk.events if isinstance(event, FAILURES)]
             assert all(failure.error is FULL_DISK for failure in failures), failures
-            doubts = [event for event in walk.events if isinstance(event, messages.GrowthFound)]
             # The sizes also change if one of the loops shows another cluster.
             may_differ = self.orchard.behaviors & {Behavior.MOVED_TAG, Behavior.WRONG_FIRST_VISIT}
-            assert may_differ or not doubts, "the right date was questioned"
+            assert may_differ or not walk.false_doubts, "the right date was questioned"
             warnings = sum(isinstance(event, messages.ProviderFailed) for event in walk.events)
             assert warnings == min(walk.cpu_results, 1), "a fallback to the CPU needs one warning"
 
@@ -583,12 +586,15 @@ class WalkingCrew(Crew):
         self.quit()
         self.day = FIRST_DAY
         with self.changing_nothing(tag_id, "the clock has stood still since then"):
+            self.walk.is_clock_stopped = True
             self._come_back_and_shoot(scene)
-            asked = [event for event in self.walk.events if isinstance(event, messages.GrowthFound)]
-            assert asked, "2: a photo of another day joined the visit without a question"
-            self.walk.events.remove(asked[0])
-            asked[0].discard()
-            self.walk.settle()
+            growth = self.walk.state.question
+            assert isinstance(growth, Growth), "2: a photo of another day joined without a question"
+            self.quit()
+            with self.laptop.opened() as store:
+                block = store.choose_season("North").block.id
+                store.transact(refile, store, block, FIRST_DAY, growth.first, scene.day)
+                store.append(PassExcluded(block, (growth.first.id,), Exclusion.RETAKEN))
         self.quit()
         self.day = scene.day
 
@@ -615,7 +621,7 @@ class WalkingCrew(Crew):
         self._aim(Scene(FOREIGN_TAG, self.day, OTHER_CLUSTER))
         walk.play(walk.hand.hold(1.25), walk.hand.trace(ARC, 1))
         assert FOREIGN_TAG not in walk.state.season.clusters, "2: another block's tag was filed"
-        assert walk.state.foreign_tag is not None, "2: nobody was told of the other block"
+        assert isinstance(walk.state.question, ForeignTag), "2: nobody was told of the other block"
 
     def _glance(self, tag_id: int) -> None:
         if tag_id % 2:

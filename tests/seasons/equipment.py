@@ -16,10 +16,13 @@ from PIL import Image
 from support.factories.clusters import CAMERA, Pose, Sphere, made_view
 from support.factories.results import encoded
 from support.fake_clips import Loop, Phone, read_clip
+from support.requests import do
 from support.walks.live import WalkHarness
 from support.walks.stepped import SteppedWalk
 
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError
+from fieldcam.season.commands.captures import confirm_date
+from fieldcam.season.commands.questions import Growth
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -111,16 +114,29 @@ def detect(scene: Scene, pose: Pose) -> AnalysisResult:
 class OrchardWalk(SteppedWalk):
     """A stepped walk whose photos show `scene`. Its networks leave the GPU after a crash."""
 
+    is_clock_stopped = False
+
     def __init__(self, harness: WalkHarness, photos: dict[str, tuple[Scene, Pose]]) -> None:
         """Start a walk. `photos` is shared, because any walk may analyze any other's photos."""
         self.scene: Scene | None = None
         self.cpu_results = 0
+        self.false_doubts = 0
+        """The questions about the date that were asked although it is right."""
         self._provider = GPU
         self._photos = photos
         self.measurements: list[Detection | None] = []
         """What the next measurements by hand find."""
         harness.analysis.measure_at = self._measure_at  # type: ignore[method-assign]
         super().__init__(harness)
+
+    def settle(self) -> None:
+        """Run all of the walk's tasks, and answer truly if the right date is questioned."""
+        super().settle()
+        while isinstance(growth := self.state.question, Growth) and not self.is_clock_stopped:
+            self.false_doubts += 1
+            self.harness.send(do(confirm_date, growth.tag_id, growth.day))
+            super().settle()
+            assert self.state.question != growth, "the answer did not end the question"
 
     def _measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: object

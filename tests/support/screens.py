@@ -25,7 +25,6 @@ from textual.worker import WorkerCancelled
 from fieldcam.season.commands.state import WalkState
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.base_app import DEFAULT_APPEARANCE
-from fieldcam.ui.tui import season_app
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.screens.base import FullScreen
@@ -104,7 +103,6 @@ _cache_style_sheets()
 for module in (textual.app, textual.pilot):
     vars(module)["wait_for_idle"] = wait_until_idle
 check_screen.SETTLE_S = 0.0  # A test reads a button at once.
-season_app.REACTION_S = 0.0
 basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 

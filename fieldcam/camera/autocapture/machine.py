@@ -226,6 +226,7 @@ class CaptureMachine:
         self._flight: _Flight | None = None
 
         self._mode = _Mode.OFF
+        self._is_held = False
         self._sight = _Sight()
         self._missed_previews = 0
         """The number of previews in a row that had no frame."""
@@ -451,6 +452,12 @@ class CaptureMachine:
             self._sight.orbit = None
         self._stay = _Stay(tag_id)
 
+    def hold(self, is_held: bool) -> None:
+        """Start no automatic pass or extra view while the walk awaits an answer, or go on."""
+        if self._is_held and not is_held:
+            self._stay.failures = 0  # The walk may have refused some photos.
+        self._is_held = is_held
+
     def on_camera_changed(self, is_ready: bool) -> None:
         """Record that the camera was opened (`is_ready`) or is lost, which cancels a press."""
         self._camera = CameraState.READY if is_ready else CameraState.LOST
@@ -618,8 +625,9 @@ class CaptureMachine:
 
     @property
     def _may_fire_unasked(self) -> bool:
-        """Whether automatic photos are on, and have not failed too often in a row."""
-        return self._mode is _Mode.AUTOMATIC and self._stay.failures < MAX_FAILURES
+        """Whether automatic photos are on and not held, and have not failed too often in a row."""
+        is_on = self._mode is _Mode.AUTOMATIC and not self._is_held
+        return is_on and self._stay.failures < MAX_FAILURES
 
     def _steer_to_pass(self, orbit: Orbit, seen: PreviewResult, can_fire: bool) -> Guide:
         """Start a pass if the orbit's tag is in range and the aim is good; return the guidance."""

@@ -6,7 +6,7 @@ from datetime import date
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.season.commands import check_diameter, check_tag_id
 from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
-from fieldcam.season.commands.errors import CommandRefusedError, DateChangedError
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
@@ -40,8 +40,6 @@ def enter_caliper(
         is_from_inches: Whether the size was converted.
     """
     now = visit.now
-    if visit.date_change is not None:
-        raise DateChangedError(visit.date_change)
     if now.tag_id is None and may_be_tag:
         return _open_typed_tag(visit, int(value))
     sheet = _load_sheet(visit)

@@ -1,6 +1,6 @@
 """Commands about a pass or a photo: discarding it, correcting its tag, and notes."""
 
-from collections.abc import Iterable
+from datetime import date
 
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.season.commands import CommandOutcome, check_tag_id
@@ -57,11 +57,10 @@ def discard_foreign_photo(visit: OpenVisit, key: EntryId) -> None:
         visit.store.append(events.Moved(visit.id, None, photo.taken.tree))
 
 
-def discard_misdated_photos(visit: OpenVisit, keys: Iterable[EntryId]) -> None:
-    """Discard photos that were taken on another day than the clock said."""
-    photos = [visit.now.season.captures[key] for key in keys]
-    if exclusions := exclude_passes(visit, photos):
-        visit.store.append(*exclusions, why="the date was wrong")
+def confirm_date(visit: OpenVisit, tag_id: int, day: date) -> str:
+    """Record that a scan's photos are all of its day, although their sizes differ."""
+    visit.store.append(events.DateConfirmed(visit.get_id_on(day), tag_id))
+    return f"The photos of tag {tag_id} keep their date."
 
 
 def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:

@@ -1,30 +1,12 @@
 """The errors that stop an operator's command from running as given."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
-from datetime import date
 
 from fieldcam.errors import InputError
 
 
-@dataclass(frozen=True, slots=True)
-class DateChange:
-    """The date changed during a visit."""
-
-    visit_date: date
-    now: date
-
-
 class CommandRefusedError(InputError):
     """The command is not possible in the current state."""
-
-
-class DateChangedError(InputError):
-    """The date has changed since the visit was opened, so a new visit may be needed."""
-
-    def __init__(self, day: DateChange) -> None:
-        super().__init__("The date has changed since the visit was opened.")
-        self.day = day
 
 
 class ApprovalRequiredError(InputError):

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Self
 
 from fieldcam.errors import CorruptResultError, StorageError
-from fieldcam.season.commands.foreign_tags import ForeignTag
+from fieldcam.season.commands.questions import Question
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
@@ -154,8 +154,8 @@ class WalkState:
     analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
     unreadable: tuple[EntryId, ...] = ()
     """The current cluster's captures whose result is missing or corrupted."""
-    foreign_tag: ForeignTag | None = None
-    """The tag of another block that the operator has just met, until they answer or go on."""
+    question: Question | None = None
+    """What the operator must answer before the walk files anything else."""
 
     @property
     def block(self) -> str:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from datetime import date
 
 from fieldcam.season.commands.disk_space import check_space
-from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError, DateChange
+from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
 from fieldcam.season.commands.foreign_tags import ForeignTagError, OtherBlocks
 from fieldcam.season.commands.location import VisitState
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
@@ -82,8 +82,6 @@ class OpenVisit(VisitReader):
     """Whether the operator has approved the command that is running."""
     is_exposing: bool = False
     """Whether a photo of the current cluster is being taken."""
-    date_change: DateChange | None = None
-    """Set if the date has changed since the visit was opened."""
     other_blocks: OtherBlocks = field(default_factory=OtherBlocks)
     """The blocks whose tags need the operator's answer before they join this one."""
 

@@ -21,8 +21,9 @@ from fieldcam.ui.terminal.keys import (
 from fieldcam.ui.terminal.sound import Sound
 from fieldcam.ui.tui.dialogs.basic import LearnKeyDialog, NoticeDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.menu import MenuDialog
-from fieldcam.ui.tui.dialogs.walk import BlockQuestion, WalkQuestion
-from fieldcam.ui.tui.screens.base import FullScreen
+from fieldcam.ui.tui.dialogs.questions import FilingQuestion
+from fieldcam.ui.tui.dialogs.walk import WalkQuestion
+from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
 from fieldcam.ui.tui.screens.device_screen import DeviceScreen
@@ -74,6 +75,7 @@ class FieldcamApp(SeasonApp):
     """The app, for the camera, for calipers and for spreadsheets."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("a", "answer_question", "Answer", priority=True, tooltip="Answer the question"),
         Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
         Binding("g", "forecast", "Forecast", tooltip="Forecast: thin again?"),
         Binding("s", "sync", "Sync", tooltip="Sync to a drive or an office"),
@@ -169,6 +171,8 @@ class FieldcamApp(SeasonApp):
             return False
         if action in BLOCK_ACTIONS and any(isinstance(screen, StartScreen) for screen in pages):
             return False
+        if action == "answer_question":
+            return bool(self.question_label) and isinstance(top, Page)
         if action == "start":
             return self._start_options is not None
         if action == "sync":
@@ -185,10 +189,8 @@ class FieldcamApp(SeasonApp):
 
     def intercept_key(self, key: str) -> bool:
         """Return True if the key answered a question, or was held back to ask for approval."""
-        if super().intercept_key(key):
-            return True
         if isinstance(self.screen, WalkQuestion) and self.is_button(key):
-            if not isinstance(self.screen, BlockQuestion):
+            if not isinstance(self.screen, FilingQuestion):
                 self.screen.dismiss(False)
             return True
         return self.navigation_guard.intercept(key)

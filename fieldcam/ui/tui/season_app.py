@@ -1,26 +1,25 @@
 """The part of the app that leads from Start to a block and a visit, and begins and ends walks."""
 
-import math
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
+from contextlib import suppress
 from datetime import date
 from functools import partial
 from pathlib import Path
-from time import monotonic
 
 from textual import work
 
 from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.questions import Question
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.sound import Sound
-from fieldcam.ui.tui.dialogs.basic import YesNoDialog
+from fieldcam.ui.tui.dialogs.questions import QuestionDialogs
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
-from fieldcam.ui.tui.dialogs.walk import BlockPrompt, DatePrompts
-from fieldcam.ui.tui.screens.base import FullScreen, Page
+from fieldcam.ui.tui.dialogs.walk import DatePrompts
+from fieldcam.ui.tui.screens.base import Page
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.start_screen import StartScreen
@@ -29,14 +28,14 @@ from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.start_options import StartOptions, StartWalk
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.tui.walk_app import WalkApp
+from fieldcam.ui.views.band import Tune
 from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.walk_text import build_waiting_band, format_question_label
 from fieldcam.vision.model_registry import Models
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.setup import WalkSetup
 
 LOOKING_TASKS = (Task.ADVICE, Task.ROUTE, Task.CHECK)
-REACTION_S = 0.7
-"""A key that comes this soon after an unexpected question was meant for the screen below."""
 
 
 class SeasonApp(WalkApp):
@@ -68,30 +67,16 @@ class SeasonApp(WalkApp):
         self._is_closing_walk = False
         self._has_asked_operator = False
         self._walk_key: tuple[EntryId | None, float | None] = (None, None)
-        self._block_prompt = BlockPrompt(self, self.play, self._switch_block)
+        self._waiting: Question | None = None
+        """The question that the top bar points to."""
+        self._questions = QuestionDialogs(
+            self, setup, self._change_day, self._switch_block, self._announce
+        )
         self._date_prompts = (
             None if setup is None else DatePrompts(self, setup, self._open_visit, self._announce)
         )
         self._first_notice: Notice | None = None
         """The first message of the next walk."""
-        self._interrupted_s = -math.inf
-        """When a question last opened without a key."""
-
-    def intercept_key(self, key: str) -> bool:
-        """Refuse a key, with a sound, if the user cannot have read the question that is open."""
-        is_too_soon = monotonic() < self._interrupted_s + REACTION_S
-        if is_too_soon and isinstance(self.screen, YesNoDialog):
-            self.bell()
-            return True
-        return False
-
-    @contextmanager
-    def _interrupting(self) -> Iterator[None]:
-        """Note whether the block opens a question that the user did not ask for."""
-        before = self.screen_stack
-        yield
-        if any(screen not in before for screen in self.screen_stack):
-            self._interrupted_s = monotonic()
 
     # Choosing a block and a task.
 
@@ -100,6 +85,7 @@ class SeasonApp(WalkApp):
         assert self._start_options is not None and self._setup is not None
         assert self.sync is not None
         self.walk = self.state = self.base_page = None
+        self._show_question(None)
         self._setup.leave_block()
         self._use_camera(False)
         self._close_screens()
@@ -213,6 +199,7 @@ class SeasonApp(WalkApp):
         """Start a walk, and replace all screens with its Walk or Calipers screen."""
         self._close_screens()
         self.state = None
+        self._show_question(None)
         if self.has_camera or self._start_options is None:
             self.walk = self._start(self._post_walk_message)
             self.base_page = WalkScreen(self.walk, self.play, self._refresh_viewfinder)
@@ -267,14 +254,35 @@ class SeasonApp(WalkApp):
     # Going on to another day or block.
 
     def check_calendar(self) -> None:
-        """Ask about a date change unless a dialog is open. The app may stay open for days."""
-        if isinstance(self.screen, FullScreen):
-            self._ask_about_new_day()
+        """Have the walk ask about a change of the date. The app may stay open for days."""
+        if self.walk is not None and self._setup is not None:
+            with suppress(StorageError):  # The next capture checks again.
+                if self._setup.check_date() is not None or self.question_label:
+                    self.walk.refresh()
 
-    def _ask_about_new_day(self) -> None:
-        if self._date_prompts is not None:
-            with self._interrupting():
-                self._date_prompts.ask_if_date_changed()
+    def action_answer_question(self) -> None:
+        """Open the question that is waiting."""
+        if self.state is not None and self.state.question is not None:
+            self._ask(self.state.question)
+
+    def _ask(self, question: Question) -> None:
+        is_ready = isinstance(self.screen, Page) and not self._is_closing_walk
+        if is_ready and self.walk is not None and self.state is not None:
+            self._questions.ask(question, self.state, self.walk)
+
+    def _change_day(self, day: date, refile: Callable[[], str] | None) -> None:
+        """Go on with the visit of another day, after `refile` has moved any work."""
+
+        def go_on() -> None:
+            assert self._setup is not None
+            try:
+                self._first_notice = Notice(refile()) if refile else None
+                self._setup.open_visit(day)
+            except FieldcamError as error:
+                self._first_notice = Notice(str(error), bad=True, tune=Tune.ERROR)
+            self._begin_walk()
+
+        self._close_walk(then=go_on)  # That saves the last photo, which must be moved too.
 
     def _open_visit(self, day: date, first_notice: Notice | None = None) -> None:
         if self._setup is None:
@@ -306,16 +314,29 @@ class SeasonApp(WalkApp):
             self._close_walk(then=begin_at_tag)
 
     def _handle_walk_message(self, event: messages.Message) -> None:
-        if isinstance(event, messages.DateApprovalRequested):
-            self._ask_about_new_day()
-        elif isinstance(event, messages.GrowthFound) and self._date_prompts is not None:
-            with self._interrupting():
-                self._date_prompts.ask_about_growth(event)
+        if isinstance(event, messages.AnswerRequired):
+            if event.question == self._waiting:
+                self.play(Tune.QUESTION)
+            self._show_question(event.question)
+            self._ask(event.question)
         else:
             super()._handle_walk_message(event)
 
     def _show_state(self, state: WalkState) -> None:
         super()._show_state(state)
-        if self.walk is not None:
-            with self._interrupting():
-                self._block_prompt.show(state, self.walk)
+        self._show_question(state.question)
+
+    def _show_question(self, question: Question | None) -> None:
+        """Point to a new question in the top bar and with a sound, and open nothing."""
+        if question == self._waiting:
+            return
+        self._waiting = question
+        self._questions.withdraw()
+        self.question_label = "" if question is None else format_question_label(question)
+        for screen in self.mounted_screens:
+            screen.show_status()
+            screen.refresh_bindings()
+            if question is not None and not isinstance(screen, WalkScreen):  # That has the band.
+                screen.show_notice(Notice(build_waiting_band(question).sentence, bad=True))
+        if question is not None:
+            self.play(Tune.QUESTION, build_waiting_band(question).speech)

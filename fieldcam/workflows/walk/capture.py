@@ -25,8 +25,8 @@ from fieldcam.camera.autocapture.machine import (
     PhotoRole,
     TakePhoto,
 )
-from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.navigation import PhotoRequest
+from fieldcam.season.commands.questions import DateChange
 from fieldcam.types import EntryId, Preview, WalkRoute
 from fieldcam.types.aiming import Cue, PreviewResult, RingSource
 from fieldcam.types.fruitlet_lists import FruitletList
@@ -52,7 +52,6 @@ CaptureEvent = (
     | PassStarted
     | PassEnded
     | messages.ShutterMessage
-    | messages.DateApprovalRequested
     | messages.Refused
 )
 
@@ -183,9 +182,9 @@ class CaptureLoop:
 
     def _fire(self, photo: TakePhoto) -> None:
         # The walk has checked the date for a press.
-        if photo.is_followed and (day := self._check_date()) is not None:
-            self._post(messages.DateApprovalRequested(day))
+        if photo.is_followed and self._check_date() is not None:
             self._machine.on_photo_finished(is_saved=False)
+            self._wake()  # The walk then asks.
             return
         ordered = PhotoOrdered(photo, self._machine.role, Future())
         if ordered.role is PhotoRole.STARTS_PASS:

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import takewhile
 from queue import SimpleQueue
 from typing import Concatenate, ParamSpec
 
@@ -30,8 +31,6 @@ from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.errors import (
     ApprovalRequiredError,
     CommandRefusedError,
-    DateChange,
-    DateChangedError,
 )
 from fieldcam.season.commands.foreign_tags import ForeignTag, ForeignTagError, OtherBlocks
 from fieldcam.season.commands.navigation import (
@@ -40,9 +39,12 @@ from fieldcam.season.commands.navigation import (
     move_to_subject,
     plan_shot,
 )
+from fieldcam.season.commands.questions import DateChange, Growth
 from fieldcam.season.commands.scan_progress import end_pass
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.season.queries.calibration import CameraCalibration
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.results import PointPx, SpanPx
@@ -54,12 +56,15 @@ from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.background import BackgroundTables, BackgroundVerifier
 from fieldcam.workflows.walk.capture import CaptureEvent, CaptureLoop, PhotoOrdered
 from fieldcam.workflows.walk.messages import Listener
+from fieldcam.workflows.walk.misdating import GrowthWatch
 from fieldcam.workflows.walk.previews import FRAME_S, PreviewFeed
 from fieldcam.workflows.walk.results import AnalysisQueue, AnalysisWorker
 from fieldcam.workflows.walk.setup import WalkSetup
 from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S, Shutter
 
 _Params = ParamSpec("_Params")
+_FILED = events.CaliperEntry | events.CalipersFinished | events.Counted | events.Skipped
+"""What a command can add to a scan."""
 
 
 def _same_day() -> None:
@@ -70,6 +75,10 @@ _Task = Callable[[], None] | threading.Event
 """Work for the walk's thread. An event is set when the thread gets to it."""
 _Request = Callable[[CaptureMachine], str | None]
 """An operator's request. It returns a status message, or None or "" if it has none."""
+
+
+class _UnansweredError(Exception):
+    """A request would file something under a day that is in doubt."""
 
 
 class LiveWalk:
@@ -118,8 +127,11 @@ class LiveWalk:
         self._camera_notes: tuple[str, ...] = ()
         self._season_in_tables: object = None
         """The season for which the tables were last updated."""
+        self._date_question: DateChange | Growth | None = None
+        self._growth: GrowthWatch | None = None
+        """None until the first state is published, which must not wait for the tracker."""
         self._foreign_tag: ForeignTag | None = None
-        """As in `WalkState`."""
+        """The tag of another block that the operator has met, until they answer or go on."""
 
         # The analysis, which starts with the captures that are still pending.
         self._analysis = start_analysis(lambda status: self.refresh())
@@ -131,10 +143,11 @@ class LiveWalk:
             listener,
             self._is_pass_active,
             self._ask_about_tag,
+            self._watch_growth,
             calibration,
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
-        self._inbox.put(self._load_other_blocks)
+        self._inbox.put(self._prepare_questions)
 
         # The services that run alongside the walk.
         self._verifier = BackgroundVerifier(store.folder.path, listener)
@@ -213,14 +226,29 @@ class LiveWalk:
         self._thread.join()
         self._tables.close()
 
-    def _load_other_blocks(self) -> None:
+    def _prepare_questions(self) -> None:
         """Load the other blocks' tags, which takes seconds if their tables are outdated."""
         self._call_reporting_storage_error(self._publish)
         now = self._visit.now
+        self._growth = GrowthWatch(now.season, self._store.identity.device)
         self._visit.other_blocks = OtherBlocks.load(self._store, now.season.block, now.day)
 
     def _ask_about_tag(self, tag: ForeignTag) -> None:
         self._foreign_tag = tag
+
+    def _watch_growth(self, photo: Capture) -> None:
+        if self._growth is not None:
+            self._growth.watch(photo)
+
+    def _update_date_question(self) -> None:
+        """Find any doubt about the date, and hold the automatic photos while there is one."""
+        with self._capture.lock_machine() as machine:
+            busy = self._results.tags | {machine.passing}
+        growth = None if self._growth is None else self._growth.find(self._visit.now.season, busy)
+        change = self._check_date()
+        self._date_question = growth if change is None else replace(change, growth=growth)
+        with self._capture.lock_machine() as machine:
+            machine.hold(self._date_question is not None)
 
     def _run_request(self, task: _Request, is_approved: bool = False) -> None:
         """Run an operator's request and report its outcome, refusal or need for approval.
@@ -238,10 +266,10 @@ class LiveWalk:
                 is_elsewhere = photo is not None and photo.tag_id != visit.now.tag_id
                 visit.is_exposing = machine.camera is CameraState.EXPOSING and not is_elsewhere
                 visit.is_approved = is_approved
-                visit.date_change = self._check_date()
                 if status := task(machine):
                     self._notify(messages.Done(status))
                 self._update_machine(machine)
+            self._update_date_question()  # The next request may rely on this one's answer.
         except ApprovalRequiredError as warning:
             run_approved = partial(
                 self._inbox.put, partial(self._run_request, task, is_approved=True)
@@ -251,8 +279,11 @@ class LiveWalk:
             self._notify(messages.Refused(refusal.message))
         except ForeignTagError as error:
             self._foreign_tag = error.tag
-        except DateChangedError as question:
-            self._notify(messages.DateApprovalRequested(question.day))
+            self._notify(messages.AnswerRequired(self._date_question or error.tag))
+        except _UnansweredError:
+            self._update_date_question()
+            if self._date_question is not None:
+                self._notify(messages.AnswerRequired(self._date_question))
 
     def _run_command(
         self, command: Callable[[], str | CommandOutcome], machine: CaptureMachine
@@ -265,7 +296,7 @@ class LiveWalk:
         """
         self._foreign_tag = None
         before = self._visit.now.location
-        outcome = self._store.transact(command)
+        outcome = self._store.transact(self._run_unless_in_doubt, command)
         outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
         now = self._visit.now
         if outcome.finished is not None:
@@ -281,13 +312,33 @@ class LiveWalk:
             )
         return outcome.message
 
+    def _run_unless_in_doubt(
+        self, command: Callable[[], str | CommandOutcome]
+    ) -> str | CommandOutcome:
+        """Run a command, and raise an error if it adds to a scan while a question is open.
+
+        A correction of a list is about photos that are already filed, and so is allowed.
+        """
+        known = self._visit.now.season.entries[-1].logical_time
+        outcome = command()
+        now = self._visit.now
+        new = takewhile(lambda entry: entry.logical_time > known, reversed(now.season.entries))
+        for event in (event for entry in new for event in entry.events):
+            if isinstance(event, _FILED) and event.visit in now.visit.ids:
+                self._check_date_is_sure()
+        return outcome
+
+    def _check_date_is_sure(self) -> None:
+        if self._check_date() is not None or isinstance(self._date_question, Growth):
+            raise _UnansweredError
+
     def _press(self, machine: CaptureMachine) -> None:
         """Handle a shutter press, by requesting one photo of the aimed or the current cluster.
 
         Raises:
             CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
                 operator may have moved on before a second one is taken.
-            DateChangedError: If the date has changed during the visit.
+            _UnansweredError: If the date is in doubt.
             ForeignTagError: If the camera points at another block's tag.
             ApprovalRequiredError: If no photo is due.
         """
@@ -295,8 +346,7 @@ class LiveWalk:
             raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
         if machine.camera is CameraState.LOST:
             raise CommandRefusedError(f"No photo was taken. {self._camera_error}")
-        if self._visit.date_change is not None:
-            raise DateChangedError(self._visit.date_change)
+        self._check_date_is_sure()
         self._update_machine(machine)
         if not self._visit.is_approved:
             subject = machine.subject
@@ -422,6 +472,7 @@ class LiveWalk:
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
         awaited = self._list_awaited_tags()
+        self._update_date_question()
         with self._capture.lock_machine() as machine:
             if not self._capture.update(state.route, state.tag_id, state.fruitlets, awaited):
                 return  # The events that have outdated this state lead to another.
@@ -438,7 +489,7 @@ class LiveWalk:
             camera_notes=self._camera_notes,
             analysis=self._analysis.status,
             uncalibrated=self._uncalibrated,
-            foreign_tag=self._foreign_tag,
+            question=self._date_question or self._foreign_tag,
         )
         self._notify(messages.Changed(published))
         if state.season is not self._season_in_tables and not is_scanning:

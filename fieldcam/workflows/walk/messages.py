@@ -3,11 +3,10 @@
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import date
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.errors import FieldcamError
-from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.questions import Question
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
@@ -119,21 +118,10 @@ class ApprovalRequested:
 
 
 @dataclass(frozen=True, slots=True)
-class DateApprovalRequested:
-    """A capture is waiting for the operator to decide whether a new visit begins."""
+class AnswerRequired:
+    """The operator's request was refused, because a question about the day or block is open."""
 
-    day: DateChange
-
-
-@dataclass(frozen=True, slots=True)
-class GrowthFound:
-    """A cluster has grown since an earlier walk of the same visit, so the date may be wrong."""
-
-    tag_id: int
-    day: date
-    growth_mm: float
-    discard: Callable[[], None]
-    """Queues the discarding of all photos that this walk has taken."""
+    question: Question
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -167,8 +155,7 @@ Message = (
     | Refused
     | Measured
     | ApprovalRequested
-    | DateApprovalRequested
-    | GrowthFound
+    | AnswerRequired
     | Previewed
     | Changed
 )

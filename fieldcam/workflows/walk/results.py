@@ -12,11 +12,10 @@ from typing import Protocol
 from fieldcam.errors import (
     AnalysisTimeoutError,
     CalibrationError,
-    CorruptResultError,
     FieldcamError,
     WorkerStoppedError,
 )
-from fieldcam.season.commands.captures import discard_foreign_photo, discard_misdated_photos
+from fieldcam.season.commands.captures import discard_foreign_photo
 from fieldcam.season.commands.checks import Pick, add_outline
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.foreign_tags import ForeignTag
@@ -42,7 +41,6 @@ from fieldcam.worker.submission import (
 from fieldcam.workflows.walk.messages import (
     CorruptionFound,
     Done,
-    GrowthFound,
     Listener,
     Measured,
     ProviderFailed,
@@ -96,12 +94,12 @@ class AnalysisQueue:
     """Returns whether more views of a tag are about to come."""
     ask_about_tag: Callable[[ForeignTag], None]
     """Is called after a photo was discarded, because it shows another block's tag."""
+    on_result: Callable[[Capture], None]
+    """Is called with each other capture that has a new result."""
     calibration: CameraCalibration | None = None
     """The calibration that captures need, or None if the worker knows the camera."""
     in_progress: set[EntryId] = field(default_factory=set)
     """The captures currently submitted to the worker."""
-    _taken: list[EntryId] = field(default_factory=list)
-    """The captures that this walk has taken."""
     _timed_out: set[EntryId] = field(default_factory=set)
     """The captures that have timed out once."""
     _repaired: set[EntryId] = field(default_factory=set)
@@ -121,7 +119,6 @@ class AnalysisQueue:
         It is then searched where they located the cluster, and its result does not depend on the
         machine's speed. A capture without a tag has no such views, and is submitted at once.
         """
-        self._taken.append(key)
         if tag_id is None:
             self._submit(key, urgent=True)
             return
@@ -299,32 +296,9 @@ class AnalysisQueue:
             return
         self.notify(self._continue_scan(message))
         if isinstance(message, VerdictReady):
+            self.on_result(self.visit.now.season.captures[saved.key])
             providers = done.result().decoded.providers
             self._fallbacks.report(providers, lambda text: self.notify(ProviderFailed(text)))
-            if message.tag_id is not None and message.tag_id not in self._views:
-                self._report_growth(message.tag_id)
-
-    def _report_growth(self, tag_id: int) -> None:
-        """Tell the listener if a cluster has grown since an earlier walk of today's visit.
-
-        A computer without a clock battery starts at the time of its shutdown, days too early.
-        """
-        now = self.visit.now
-        analyzed = [photo for photo in now.season.get_scan(tag_id, now.day).active if photo.result]
-        new = [photo for photo in analyzed if photo.id in self._taken]
-        old = [photo for photo in analyzed if photo.id not in self._taken]
-        if not (new and old):
-            return
-        from fieldcam.tracking.fusion import fuse_views, match_reconstructions
-
-        with suppress(CorruptResultError):  # `repair` reports that.
-            before = fuse_views([now.season.load_view(photo) for photo in old])
-            after = fuse_views([now.season.load_view(photo) for photo in new])
-            if (growth_mm := match_reconstructions(before, after).measure_growth_mm()) is not None:
-                discard = partial(
-                    self.visit.store.transact, discard_misdated_photos, self.visit, self._taken
-                )
-                self.notify(GrowthFound(tag_id, now.day, growth_mm, partial(self.post, discard)))
 
     def _find_foreign_tag(self, key: EntryId, before: Season) -> ForeignTag | None:
         """Return the tag of another block that a photo's first result has read, if it has.

@@ -18,16 +18,19 @@ from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import check_tree_settings
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.season.commands.blocks import import_route
-from fieldcam.season.commands.errors import CommandRefusedError, DateChange, SetupApprovalError
+from fieldcam.season.commands.errors import CommandRefusedError, SetupApprovalError
 from fieldcam.season.commands.location import find_last_walk
+from fieldcam.season.commands.questions import DateChange
 from fieldcam.season.commands.undo import filter_undoable, revoke
+from fieldcam.season.commands.visit import VisitReader
 from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Moment
+from fieldcam.storage.journal.entries import Entry, Moment
 from fieldcam.storage.journal.season import Block, Season, Visit
 from fieldcam.storage.store.store import Store, now
 from fieldcam.types import TAG_SIZE_MM, DataKind, EntryId, PlannedRoute, Setting, SprayRecord
 from fieldcam.types.plausibility import format_setting_warning
+from fieldcam.workflows.walk import misdating
 
 MAX_TREES = 10_000
 MAX_SAMPLED_TREES = 50
@@ -393,13 +396,26 @@ class WalkSetup:
         visit = self.visit
         if visit is None or day == self._opened_on:
             return None
-        visit_date = self._load_season().days[visit]
+        visit_date = VisitReader(self._store, visit).now.day
         return None if visit_date == day else DateChange(visit_date, day)
 
     def keep_day(self) -> str:
         """Continue the current visit although the date has changed; return a status message."""
         self._opened_on = self.today()
         return "Continuing the visit."
+
+    def find_first_of_today(self, day: date) -> Entry | None:
+        """Return the first work on the visit of `day` that was done today, under a wrong clock."""
+        moment = now()
+        if to_visit_date(moment) != self.today():
+            return None
+        device = self._store.identity.device
+        return misdating.find_first_of_today(self._load_season(), day, device, moment)
+
+    def refile(self, wrong_day: date, first: Entry, day: date) -> str:
+        """Move this computer's work from `first` on to another day; return a status message."""
+        block = self._require_block()
+        return self._store.transact(misdating.refile, self._store, block, wrong_day, first, day)
 
     def correct_day(self, before: date, day: date, reason: str = "") -> str:
         """Move the visit that is dated `before` to `day`, and return a status message.

@@ -11,8 +11,8 @@ from typing import Self, TypeVar
 
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import CameraUnpluggedError
-from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.location import VisitState
+from fieldcam.season.commands.questions import DateChange
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.season.queries.calibration import LatestCalibration

@@ -1,10 +1,10 @@
 """The Setup screen: editing every line by keyboard and mouse, and starting the walk."""
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from datetime import date, timedelta
 from functools import partial
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 from support.factories.states import AIM
@@ -15,17 +15,16 @@ from textual.widgets import Input, OptionList
 
 from fieldcam.errors import InputError, StorageFullError
 from fieldcam.season.commands.captures import write_note
-from fieldcam.season.commands.errors import DateChange
+from fieldcam.season.commands.questions import DateChange
 from fieldcam.storage.journal.events import BlockDescribed
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Setting
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import FormDialog, YesNoDialog
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.workflows.walk.messages import DateApprovalRequested, GrowthFound
 from fieldcam.workflows.walk.setup import WalkSetup
 
 pytestmark = pytest.mark.integration
@@ -534,75 +533,6 @@ def test_dead_clock_battery_is_caught_on_first_walk(
     assert list(store.choose_season("North").visits) == [date(2026, 5, 23)]
 
 
-@pytest.mark.parametrize("is_wrong", [False, True])
-def test_growth_within_a_visit_asks_once_for_the_date(
-    north: WalkSetup, store: Store, is_wrong: bool
-) -> None:
-    discard = Mock()
-    growth = GrowthFound(11, FIRST_DAY, 3.2, discard)
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(growth, growth)
-        assert "3.2 mm" in driven.read(".box")
-        await driven.press("y" if is_wrong else "n")
-        if is_wrong:
-            await driven.type("2026-05-27")
-        assert isinstance(driven.app.screen, WalkScreen)
-
-    drive(SMALL, script, setup=north)
-    assert discard.call_count == is_wrong
-    assert (date(2026, 5, 27) in store.choose_season("North").visits) == is_wrong
-
-
-@pytest.mark.parametrize("typed", ["2026-05-12", "2062-05-27"])
-def test_impossible_date_after_growth_discards_nothing(
-    north: WalkSetup, store: Store, typed: str
-) -> None:
-    discard = Mock()
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(GrowthFound(11, FIRST_DAY, 3.2, discard))
-        await driven.press("y")
-        await driven.type(typed)
-        assert isinstance(driven.app.screen, FormDialog)
-
-    drive(SMALL, script, setup=north)
-    discard.assert_not_called()
-    assert date.fromisoformat(typed) not in store.choose_season("North").visits
-
-
-def test_walk_past_its_date_needs_confirmation(
-    north: WalkSetup, store: Store, clock: Clock
-) -> None:
-    """This holds with or without a capture request, and only the answer keys have an effect."""
-    north.sign_in("Ana")
-
-    async def script(driven: AppDriver) -> None:
-        clock.day = FIRST_DAY + timedelta(days=4)
-        await driven.send(AIM, DateApprovalRequested(DateChange(FIRST_DAY, clock.day)))
-        driven.app.check_calendar()
-        await driven.settle()
-        question = (
-            "This walk is dated 21 May 2026, but today is 25 May 2026. Start a new visit"
-            " for 25 May 2026? Press N to continue the visit of 21 May 2026."
-        )
-        assert question in driven.read(".box")
-        await driven.press("enter", "space", "n")
-        assert "Continuing the visit. You can correct visit dates in Setup." in driven.text
-        driven.app.check_calendar()
-        await driven.settle()
-        assert isinstance(driven.app.screen, WalkScreen)
-        clock.day += timedelta(days=1)
-        driven.app.check_calendar()
-        await driven.settle()
-        await driven.press("y")
-        assert isinstance(driven.app.screen, WalkScreen)
-        assert (driven.started, driven.walk.asked) == (2, [ask("close")])
-
-    drive(SMALL, script, setup=north)
-    assert list(store.choose_season("North").visits) == [FIRST_DAY, date(2026, 5, 26)]
-
-
 def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock) -> None:
     north.sign_in("Ana")
 
@@ -610,7 +540,7 @@ def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock
         await driven.send(AIM)
         await driven.press("n")
         clock.day = FIRST_DAY + timedelta(days=4)
-        driven.app.check_calendar()
+        await driven.send(replace(AIM, question=DateChange(FIRST_DAY, clock.day)))
         await driven.press(*"any", "enter")
         assert driven.walk.asked == [do(write_note, "any")]
 

@@ -15,10 +15,11 @@ from support.walks.stored import FIRST_DAY
 
 from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.captures import correct_tag
+from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.navigation import claim_tag
 from fieldcam.storage.journal.events import BlockCreated, RoutePlanned, TagAssigned
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.dialogs.walk import BlockQuestion
+from fieldcam.ui.tui.dialogs.questions import FilingQuestion
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.presenter import WalkPresenter
 from fieldcam.ui.views.band import Tune
@@ -44,7 +45,8 @@ def start(harness: WalkHarness) -> SteppedWalk:
 
 
 def get_question(walk: SteppedWalk) -> tuple[int, str] | None:
-    foreign = walk.state.foreign_tag
+    foreign = walk.state.question
+    assert isinstance(foreign, ForeignTag | None)
     return None if foreign is None else (foreign.tag_id, foreign.block.name)
 
 
@@ -163,14 +165,16 @@ def test_one_key_or_tap_chooses_the_block(harness: WalkHarness, answer: str, blo
 
     async def script(driven: AppDriver) -> None:
         app = driven.app
-        await wait_until(lambda: isinstance(app.screen, BlockQuestion))
-        await driven.press("escape")
-        await wait_until(lambda: app.state and not app.state.foreign_tag)
+        await wait_until(lambda: app.question_label)
+        await driven.press("y")
+        assert isinstance(app.screen, WalkScreen) and "Block? Press A" in driven.read("TopBar")
+        await driven.press("a", "escape")
+        await wait_until(lambda: not app.question_label)
         await driven.press("space")
-        await wait_until(lambda: isinstance(app.screen, BlockQuestion))
+        await wait_until(lambda: isinstance(app.screen, FilingQuestion))
         await driven.press("enter", "space")
         page = app.base_page
-        assert isinstance(page, WalkScreen) and isinstance(app.screen, BlockQuestion)
+        assert isinstance(page, WalkScreen) and isinstance(app.screen, FilingQuestion)
         assert page.view is not None and "North" in page.view.band.sentence
         assert driven.sound.played == [Tune.QUESTION] * 2 and not harness.captures
         if answer == "Yes":

@@ -14,16 +14,16 @@ from support.walks.stored import FIRST_DAY
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.season.commands.captures import correct_tag, retake
 from fieldcam.season.commands.checks import remove
-from fieldcam.season.commands.errors import DateChange
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
+from fieldcam.season.commands.questions import DateChange
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import RawPair, ScanState
 from fieldcam.types.state import CameraState
 from fieldcam.worker.submission import VerdictReady
 from fieldcam.workflows.walk.messages import (
+    AnswerRequired,
     Changed,
-    DateApprovalRequested,
     Done,
     Refused,
     Saved,
@@ -194,8 +194,8 @@ def test_capture_on_another_day_waits_for_confirmation(walk: WalkHarness) -> Non
     changes: list[DateChange | None] = [day]
     walk.start(another_day=lambda: changes[-1])
     for press in (SHOOT, lambda: walk.camera.press()):
-        question, _ = walk.after(press, DateApprovalRequested)
-        assert question.day == day
+        refusal, state = walk.after(press, AnswerRequired)
+        assert refusal.question == state.question == day
     assert walk.captures == ()
     changes.append(None)
     walk.after(SHOOT, Saved)

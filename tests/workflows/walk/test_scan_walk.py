@@ -30,6 +30,7 @@ from fieldcam.season.commands.captures import retake, write_note
 from fieldcam.season.commands.checks import confirm_list
 from fieldcam.season.commands.disk_space import TYPICAL_CAPTURE_BYTES
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
+from fieldcam.season.commands.questions import Growth
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject, run_if_current
 from fieldcam.season.commands.undo import undo_last
@@ -53,11 +54,11 @@ from fieldcam.workflows.walk.messages import (
     ApprovalRequested,
     Changed,
     Done,
-    GrowthFound,
     Previewed,
     Refused,
     Saved,
 )
+from fieldcam.workflows.walk.misdating import refile
 
 pytestmark = pytest.mark.integration
 ALL, NUMBER = later(ring()), 3
@@ -150,12 +151,11 @@ def test_growth_within_a_visit_questions_its_date(
         walk.after(do(go_to, TAG), Done)
         walk.analysis.outcomes.append(view(spheres, 15))
         question, _ = walk.after(SHOOT, ApprovalRequested)
-        walk.after(question.approve, VerdictReady)
-        found = [event for event in walk.listener.events if isinstance(event, GrowthFound)]
-        assert len(found) == has_grown
-        for growth in found:
-            growth.discard()
+        growth = walk.after(question.approve, VerdictReady)[1].question
+        assert isinstance(growth, Growth) == has_grown
+        if isinstance(growth, Growth):
             walk.live.close()
+            refile(walk.store, walk.made.block, growth.day, growth.first, growth.day + timedelta(4))
             assert walk.now.load_list(TAG).used == before.used
 
 

@@ -9,7 +9,8 @@ import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.season.commands.errors import DateChange, SetupApprovalError
+from fieldcam.season.commands.errors import SetupApprovalError
+from fieldcam.season.commands.questions import DateChange
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.spreadsheets.routes import read_route

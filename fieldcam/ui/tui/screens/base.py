@@ -77,14 +77,15 @@ class FullScreen(Screen[None]):
         self.query_one(TopBar).show(self.TITLE or "", block, day, simulated, free_bytes)
 
     def on_mount(self) -> None:
-        """Show what the other screens' top bars say about the sync."""
-        self.show_sync()
+        """Show what the other screens' top bars say about a question or the sync."""
+        self.show_status()
 
-    def show_sync(self) -> None:
-        """Show what is left to sync, or a sync's progress or result, in the top bar."""
+    def show_status(self) -> None:
+        """Show the walk's waiting question in the top bar, or else the state of the sync."""
         app = cast(BaseApp[object], self.app)
         if (bar := self.query_one_optional(TopBar)) is not None and bar.children:
-            bar.show_sync(app.sync_label, app.is_sync_waiting)
+            is_waiting = bool(app.question_label) or app.is_sync_waiting
+            bar.show_sync(app.question_label or app.sync_label, is_waiting)
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""

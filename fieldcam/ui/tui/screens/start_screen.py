@@ -105,9 +105,9 @@ class StartScreen(FullScreen):
         """Wrap the blocks' advice to the new width."""
         self._show_due()
 
-    def show_sync(self) -> None:
+    def show_status(self) -> None:
         """Show what is left to sync, in the top bar and perhaps in the band."""
-        super().show_sync()
+        super().show_status()
         self._show_due()
 
     @property

@@ -133,7 +133,7 @@ class SyncControl:
         )
         for screen in self._app.screen_stack:
             if isinstance(screen, FullScreen):
-                screen.show_sync()
+                screen.show_status()
 
     def _choose_label(self) -> str:
         if self.is_running:
