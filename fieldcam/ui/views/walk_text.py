@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from fieldcam._util.text import format_count
 from fieldcam.season.commands.foreign_tags import ForeignTag
+from fieldcam.season.commands.questions import Growth, Question
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.types import Answer, Presence, Status
@@ -15,8 +16,7 @@ from fieldcam.ui.views.check_text import format_reason, format_tally, name_unset
 from fieldcam.ui.views.scan_phase import ScanPhase, find_scan_phase
 
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
-
-
+ANSWER_HINT = "Press A to answer."
 NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has started on the laptop.")
 
 
@@ -30,8 +30,8 @@ def build_band(
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
     if (error := _find_error(state, unsaved, is_picture_lost)) is not None:
         return error
-    if state.foreign_tag is not None:
-        return build_foreign_tag_band(state.foreign_tag)
+    if state.question is not None:
+        return build_waiting_band(state.question)
     band = _guide_aim(state, cue) or _find_activity(state) or _describe_scan(state, cue)
     if not is_paused:
         return band
@@ -45,10 +45,21 @@ def build_question_band(question: str) -> Band:
     return Band(Tone.ASK, "? QUESTION", question)
 
 
-def build_foreign_tag_band(tag: ForeignTag) -> Band:
-    """Return the band that says which other block a tag belongs to."""
-    sentence = f"Tag {tag.tag_id} belongs to {tag.block.label}."
-    return Band(Tone.ASK, "? OTHER BLOCK", sentence, "? BLOCK")
+def build_waiting_band(question: Question) -> Band:
+    """Return the band for a question that waits until the operator turns to it."""
+    if isinstance(question, ForeignTag):
+        sentence = f"Tag {question.tag_id} belongs to {question.block.label}. {ANSWER_HINT}"
+        return Band(Tone.ASK, "? OTHER BLOCK", sentence, "? BLOCK", speech="which block")
+    reason = "The computer's date has changed."
+    if isinstance(question, Growth):
+        reason = f"Tag {question.tag_id} has grown by {question.growth_mm:.1f} mm within one visit."
+    sentence = f"{reason} Photos wait. {ANSWER_HINT}"
+    return Band(Tone.ASK, "? DATE", sentence, "? DATE", speech="check the date")
+
+
+def format_question_label(question: Question) -> str:
+    """Return the top bar's text for a waiting question."""
+    return "Block? Press A" if isinstance(question, ForeignTag) else "Date? Press A"
 
 
 def build_covered_band(state: WalkState, cover: str) -> Band:
