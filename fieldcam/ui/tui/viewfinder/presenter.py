@@ -55,7 +55,9 @@ LINES_PER_PICTURE = 22
 TAP_SLACK_PX = 6.0
 """A tap this near a ring or its label means the ring, in the pixels of the picture."""
 MIN_COUNT_BUTTONS = 12
+ANSWER_ACTION = "app.answer_question"
 BUTTONS_BY_KEY = {
+    "A": "Answer",
     "Space": "Photo",
     "R": "Retake",
     "#": "Count",
@@ -454,6 +456,9 @@ class WalkPresenter(PagePresenter):
         main = offer(
             "Check" if view.can_check else "Photo", "Resume" if view.is_paused else "Pause"
         )
+        if view.state.question is not None:
+            answer = partial(self.screen.app.call_later, self.screen.run_action, ANSWER_ACTION)
+            main = (self._offer("Answer", answer, view.state.question),)
         others = offer("Retake", "Undo")
         more = partial(self._ask, MORE_BAND, {}, actions)
         photo = view.photo if view.live is None else None
