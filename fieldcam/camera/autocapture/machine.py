@@ -204,7 +204,7 @@ class _SpecialTags:
     retaking: int | None = None
     """The operator discarded its pass. It needs another, whatever its list says."""
     asked: int | None = None
-    """It is another block's. The operator is not asked again until they come to a cluster."""
+    """It may be another block's. The operator is not asked again until they come to a cluster."""
 
 
 class CaptureMachine:
@@ -214,7 +214,7 @@ class CaptureMachine:
         self.is_at_cluster = False
         """Whether the current cluster is the last one that the camera has pointed at."""
         self.foreign_tags = frozenset[int]()
-        """The tags of other blocks, to which the camera does not lead."""
+        """The tags that may be another block's, to which the camera does not lead."""
         self._walk = _Walk(route)
         self._stay = _Stay()
         self._attempts = defaultdict[int | None, _Attempts](_Attempts)
@@ -673,7 +673,7 @@ class CaptureMachine:
 
         Return None if it is now the current cluster, or else the guidance that says why it is not.
         """
-        if aimed.id == self._stay.tag_id:
+        if aimed.id == self._stay.tag_id and aimed.id not in self.foreign_tags:
             return None
         if aimed.id == self._special.dismissed:
             return Guide.FIND_TAG
@@ -682,7 +682,9 @@ class CaptureMachine:
             if is_near and self._sight.aim.is_steady and aimed.id != self._special.asked:
                 self._special.asked = aimed.id
                 self._orders.append(AskAboutTag(aimed.id))
-            return Guide.FOREIGN_TAG
+            if self._walk.route.find_stop(aimed.id) is None:
+                return Guide.FOREIGN_TAG
+            return Guide.OTHER_TAG if is_near else Guide.CLOSER
         if self._walk.route.planned and self._walk.route.find_stop(aimed.id) is None:
             return Guide.FOREIGN_TAG
         if _judge_range(aimed, seen) is Guide.CLOSER:  # It may only be in the background.

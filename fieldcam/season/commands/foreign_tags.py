@@ -3,7 +3,7 @@
 Two blocks may use the same tag numbers, so only the operator knows whose tag is in view.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import date
 from typing import Self
@@ -17,17 +17,20 @@ from fieldcam.storage.store.tables import load_route
 
 @dataclass(frozen=True, slots=True)
 class ForeignTag:
-    """A tag that the open block lacks, and another block that has it."""
+    """A tag that other blocks have."""
 
     tag_id: int
-    block: Block
+    blocks: tuple[Block, ...]
+    """The most recently visited one is first."""
+    is_shared: bool = False
+    """Whether the open block has it too."""
 
 
 class ForeignTagError(InputError):
     """The operator must first say which block a tag belongs to."""
 
     def __init__(self, tag: ForeignTag) -> None:
-        super().__init__(f"Tag {tag.tag_id} belongs to block {tag.block.label}.")
+        super().__init__(f"Tag {tag.tag_id} belongs to block {tag.blocks[0].label}.")
         self.tag = tag
 
 
@@ -37,6 +40,8 @@ class OtherBlocks:
 
     routes: Mapping[Block, frozenset[int]] = field(default_factory=dict)
     """The tags of each block, with the most recently visited block first."""
+    doubts_shared: bool = False
+    """Whether the tags that the open block has too are in doubt, as before a walk's answer."""
 
     @classmethod
     def load(cls, store: Store, own: Block | None, day: date) -> Self:
@@ -53,17 +58,22 @@ class OtherBlocks:
         return cls(routes)
 
     def list_tags(self, own: Season) -> frozenset[int]:
-        """Return the tags of these blocks that are not on the route of the open block."""
-        return frozenset[int]().union(*self.routes.values()).difference(own.route)
+        """Return the tags that `find_tag` finds."""
+        tags = frozenset[int]().union(*self.routes.values())
+        return tags if self.doubts_shared else tags.difference(own.route)
 
     def find_tag(self, tag_id: int | None, own: Season | None) -> ForeignTag | None:
-        """Return a tag with its block, or None if the open block has it or no block does."""
-        for block, tags in self.routes.items():
-            if tag_id in tags and (own is None or tag_id not in own.route):
-                return ForeignTag(tag_id, block)
-        return None
+        """Return a tag with its blocks, or None if it can be taken for the open block's."""
+        blocks = tuple(block for block, tags in self.routes.items() if tag_id in tags)
+        is_shared = own is not None and tag_id in own.route
+        if tag_id is None or not blocks or (is_shared and not self.doubts_shared):
+            return None
+        return ForeignTag(tag_id, blocks, is_shared)
 
-    def exclude_owners(self, tag_id: int) -> Self:
-        """Return a copy without the blocks that have a tag."""
-        routes = {block: tags for block, tags in self.routes.items() if tag_id not in tags}
-        return replace(self, routes=routes)
+    def exclude_owners(self, tag_ids: Collection[int]) -> Self:
+        """Return the blocks that are still in doubt once some tags are known to be the open one's.
+
+        A block that reuses one number reuses many, so one answer covers all of its tags.
+        """
+        routes = {block: tags for block, tags in self.routes.items() if tags.isdisjoint(tag_ids)}
+        return replace(self, routes=routes, doubts_shared=not tag_ids)

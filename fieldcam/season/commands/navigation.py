@@ -127,21 +127,25 @@ def follow_aim(visit: OpenVisit, tag_id: int) -> None:
 
 
 def claim_tag(visit: OpenVisit, tag_id: int) -> str:
-    """Add a tag to a route that is being learned, although other blocks have its number too.
-
-    The walk asks about none of their tags again, because a block that reuses one reuses many.
-    """
-    visit.other_blocks = visit.other_blocks.exclude_owners(tag_id)
+    """Record that a tag is this block's, and go there. It joins a route that is being learned."""
     now = visit.now
+    answer = events.BlockConfirmed(visit.id, tag_id)
+    name = now.season.block.name
+    if tag_id in now.season.route:
+        visit.store.append(answer)
+        visit.move_to(tag_id)
+        return f"This is {name}. Measure tag {tag_id} now."
     if now.route.planned:
+        visit.store.append(answer)
         return f"Tag {tag_id} is not on this route."
-    visit.store.append(events.TagAssigned(now.season.block.id, tag_id, now.tree_for_new_tag))
+    added = events.TagAssigned(now.season.block.id, tag_id, now.tree_for_new_tag)
+    visit.store.append(answer, added)
     visit.move_to(tag_id)
-    return f"Added tag {tag_id} to {now.season.block.name}. Measure it now."
+    return f"Added tag {tag_id} to {name}. Measure it now."
 
 
 def ignore_tag(visit: OpenVisit, tag_id: int) -> str:
-    """Stay in this block without another block's tag. Like any command, this ends the question."""
+    """Stay in this block without another block's tag. Like any command, this drops the question."""
     return f"Tag {tag_id} was left out."
 
 

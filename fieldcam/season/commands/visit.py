@@ -83,7 +83,14 @@ class OpenVisit(VisitReader):
     is_exposing: bool = False
     """Whether a photo of the current cluster is being taken."""
     other_blocks: OtherBlocks = field(default_factory=OtherBlocks)
-    """The blocks whose tags need the operator's answer before they join this one."""
+    """The blocks that are in season too."""
+
+    @property
+    def doubted_blocks(self) -> OtherBlocks:
+        """Those whose tags need the operator's answer. Another crew's says nothing about them."""
+        answers = self.now.visit.facts.select(events.BlockConfirmed)
+        own = [said for said in answers if said.entry.device in self.now.own_devices]
+        return self.other_blocks.exclude_owners([said.event.tag_id for said in own])
 
     def require_approval(self, question: str) -> None:
         """Stop the command to ask the operator a question, by raising ApprovalRequiredError.
@@ -113,9 +120,9 @@ class OpenVisit(VisitReader):
                 "A photo of this cluster is being taken. Wait until it appears."
             )
 
-    def check_not_foreign(self, tag_id: int) -> None:
-        """Raise ForeignTagError if a tag is not on the route, but on that of another block."""
-        if (foreign := self.other_blocks.find_tag(tag_id, self.now.season)) is not None:
+    def check_not_foreign(self, tag_id: int | None) -> None:
+        """Raise ForeignTagError if the operator must first say which block a tag belongs to."""
+        if (foreign := self.doubted_blocks.find_tag(tag_id, self.now.season)) is not None:
             raise ForeignTagError(foreign)
 
     def require_capture(self) -> Capture:

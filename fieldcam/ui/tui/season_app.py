@@ -10,9 +10,10 @@ from textual import work
 
 from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.season.commands.foreign_tags import ForeignTag
-from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.navigation import claim_tag
 from fieldcam.season.commands.questions import Question
 from fieldcam.season.commands.state import WalkState
+from fieldcam.storage.journal.season import Block
 from fieldcam.types import EntryId
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.sound import Sound
@@ -295,18 +296,18 @@ class SeasonApp(WalkApp):
         else:
             self._close_walk(then=self._begin_walk)
 
-    def _switch_block(self, tag: ForeignTag) -> None:
+    def _switch_block(self, block: Block, tag_id: int) -> None:
         """Continue the day's walk in another block, at one of its tags."""
 
         def begin_at_tag() -> None:
             self._begin_walk()
             assert self.walk is not None
-            self.walk.do(go_to, tag.tag_id)
+            self.walk.do(claim_tag, tag_id)
 
         if self._setup is None or self.state is None:
             return
         try:
-            self._setup.choose_block(tag.block.label)
+            self._setup.choose_block(block.label)
             self._setup.open_visit(self.state.day)
         except FieldcamError as error:
             self._announce(Notice(str(error), bad=True))
@@ -330,8 +331,11 @@ class SeasonApp(WalkApp):
         """Point to a new question in the top bar and with a sound, and open nothing."""
         if question == self._waiting:
             return
+        # An open dialog about the block stays while the camera sweeps over more shared tags.
+        tags = self._waiting, question
+        if not all(isinstance(tag, ForeignTag) and tag.is_shared for tag in tags):
+            self._questions.withdraw()
         self._waiting = question
-        self._questions.withdraw()
         self.question_label = "" if question is None else format_question_label(question)
         for screen in self.mounted_screens:
             screen.show_status()

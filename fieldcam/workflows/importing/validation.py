@@ -281,7 +281,7 @@ class Validator:
         foreign = self._load_blocks(new.day).find_tag(new.tag_id, self.seasons.get(new.block))
         if foreign is None:
             return None
-        owner = foreign.block.label
+        owner = foreign.blocks[0].label
         passes = {k for k in self.stored if (k.block, k.tag_id) == (owner, new.tag_id)}
         # An import into the wrong block, which this one corrects, does not make the tag its own.
         is_moved = passes and passes.isdisjoint(self._list_stored(new))

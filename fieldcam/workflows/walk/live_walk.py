@@ -294,9 +294,12 @@ class LiveWalk:
         the captures that it wants analyzed again. If it moved the operator, cancel a waiting press,
         which was meant for the cluster that they left.
         """
-        self._foreign_tag = None
         before = self._visit.now.location
         outcome = self._store.transact(self._run_unless_in_doubt, command)
+        # The operator can walk past another block's tag, but not past a doubt about this block.
+        if (tag := self._foreign_tag) is not None:
+            doubt = self._visit.doubted_blocks.find_tag(tag.tag_id, self._visit.now.season)
+            self._foreign_tag = doubt if tag.is_shared else None
         outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
         now = self._visit.now
         if outcome.finished is not None:
@@ -326,6 +329,7 @@ class LiveWalk:
         for event in (event for entry in new for event in entry.events):
             if isinstance(event, _FILED) and event.visit in now.visit.ids:
                 self._check_date_is_sure()
+                self._visit.check_not_foreign(event.tag_id)
         return outcome
 
     def _check_date_is_sure(self) -> None:
@@ -339,7 +343,7 @@ class LiveWalk:
             CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
                 operator may have moved on before a second one is taken.
             _UnansweredError: If the date is in doubt.
-            ForeignTagError: If the camera points at another block's tag.
+            ForeignTagError: If the photo may be of another block's tag.
             ApprovalRequiredError: If no photo is due.
         """
         if machine.is_busy:
@@ -355,6 +359,7 @@ class LiveWalk:
             # Aiming at the current cluster shows that the press is meant, even if it is finished.
             is_aimed_at_current = subject is not None and subject == self._visit.now.tag_id
             if not is_aimed_at_current:
+                self._visit.check_not_foreign(self._visit.now.tag_id)
                 check_photo_is_due(self._visit.now)
             self._update_machine(machine)
         machine.press()
@@ -389,7 +394,7 @@ class LiveWalk:
                 self._plan_photo(event)
             case AskAboutTag(tag_id):
                 season = self._visit.now.season
-                self._foreign_tag = self._visit.other_blocks.find_tag(tag_id, season)
+                self._foreign_tag = self._visit.doubted_blocks.find_tag(tag_id, season)
             case MoveTo(tag_id):
                 self._foreign_tag = None
                 self._store.transact(follow_aim, self._visit, tag_id)
@@ -439,7 +444,7 @@ class LiveWalk:
         self._handle_capture_events()
         now = self._visit.now
         listed = now.load_list(now.tag_id)
-        machine.foreign_tags = self._visit.other_blocks.list_tags(now.season)
+        machine.foreign_tags = self._visit.doubted_blocks.list_tags(now.season)
         self._capture.update(now.route, now.tag_id, listed, self._list_awaited_tags())
 
     def _list_awaited_tags(self) -> frozenset[int]:

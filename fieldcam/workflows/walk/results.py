@@ -311,7 +311,13 @@ class AnalysisQueue:
             return None
         if photo.taken.is_followed or photo.taken.source is not None or photo.is_discarded:
             return None
-        return self.visit.other_blocks.find_tag(photo.result.tag_read, before)
+        # Only a photo that this visit has just taken without knowing its tag escaped the question.
+        now = self.visit.now
+        is_new = photo.day == now.day and photo.entry.device in now.own_devices
+        foreign = self.visit.doubted_blocks.find_tag(photo.result.tag_read, before)
+        if foreign and foreign.is_shared and not (is_new and photo.taken.tag_expected is None):
+            return None
+        return foreign
 
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.cues import tag
-from support.requests import SHOOT, START_PREVIEW, ask, do
+from support.requests import SHOOT, SKIP, START_PREVIEW, Request, ask, do
 from support.screens import SMALL, AppDriver, drive
 from support.viewfinder import wait_until
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
@@ -16,7 +16,8 @@ from support.walks.stored import FIRST_DAY
 from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.captures import correct_tag
 from fieldcam.season.commands.foreign_tags import ForeignTag
-from fieldcam.season.commands.navigation import claim_tag
+from fieldcam.season.commands.navigation import claim_tag, go_to
+from fieldcam.season.commands.undo import undo_last
 from fieldcam.storage.journal.events import BlockCreated, RoutePlanned, TagAssigned
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.questions import FilingQuestion
@@ -47,7 +48,7 @@ def start(harness: WalkHarness) -> SteppedWalk:
 def get_question(walk: SteppedWalk) -> tuple[int, str] | None:
     foreign = walk.state.question
     assert isinstance(foreign, ForeignTag | None)
-    return None if foreign is None else (foreign.tag_id, foreign.block.name)
+    return None if foreign is None else (foreign.tag_id, foreign.blocks[0].name)
 
 
 def plan_route(harness: WalkHarness, *tags: int) -> None:
@@ -127,12 +128,50 @@ def test_one_answer_covers_all_blocks_with_that_tag(harness: WalkHarness) -> Non
     assert (walk.state.season.route, get_question(walk)) == ((11, 12), (50, "East"))
 
 
-def test_tag_of_both_blocks_needs_no_answer(harness: WalkHarness) -> None:
-    plan_route(harness, 11)
+@pytest.mark.parametrize("tag_id", [11, 12])
+def test_first_shared_tag_asks_once_in_a_visit(harness: WalkHarness, tag_id: int) -> None:
+    plan_route(harness, 11, 12, 21)
     walk = start(harness)
     walk.send(START_PREVIEW)
-    walk.scan(11)
+    walk.scan(tag_id)
+    walk.send(do(go_to, 21))
+    assert get_question(walk) == (tag_id, "North") and not harness.captures
+    walk.send(do(claim_tag, tag_id))
+    walk.restart()
+    walk.send(START_PREVIEW)
+    walk.scan(21)
     assert get_question(walk) is None and harness.captures
+    harness.visit = harness.store.ensure_visit(walk.state.season.block.id, FIRST_DAY + timedelta(4))
+    walk.restart()
+    walk.send(START_PREVIEW)
+    walk.scan(11)
+    assert get_question(walk) == (11, "North")
+
+
+@pytest.mark.parametrize("request_", [SHOOT, SKIP, do(enter_caliper, 9.0), do(open_cluster, 11)])
+def test_no_key_files_anything_under_a_shared_tag(harness: WalkHarness, request_: Request) -> None:
+    plan_route(harness, 11)
+    walk = start(harness)
+    walk.send(request_)
+    walk.expose()
+    assert get_question(walk) == (11, "North") and not walk.state.season.clusters
+
+
+def test_pending_photo_of_a_shared_tag_is_kept(harness: WalkHarness) -> None:
+    plan_route(harness, 11)
+    harness.made.take(harness.visit, 11)
+    harness.analysis.outcomes.append(make_walk_result(11))
+    walk = start(harness)
+    (photo,) = harness.captures
+    assert photo.result and not photo.is_discarded and get_question(walk) is None
+
+
+def test_answer_about_the_block_can_be_undone(harness: WalkHarness) -> None:
+    plan_route(harness, 11)
+    walk = start(harness)
+    for request in do(claim_tag, 11), do(undo_last), SHOOT:
+        walk.send(request)
+    assert get_question(walk) == (11, "North")
 
 
 def test_tag_of_last_season_needs_no_answer(harness: WalkHarness) -> None:
@@ -144,8 +183,15 @@ def test_tag_of_last_season_needs_no_answer(harness: WalkHarness) -> None:
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize(("answer", "block"), [("y", "North"), ("Yes", "North"), ("n", "Fuji")])
-def test_one_key_or_tap_chooses_the_block(harness: WalkHarness, answer: str, block: str) -> None:
+@pytest.mark.parametrize(
+    ("answer", "block", "is_shared"),
+    [("y", "North", False), ("Yes", "North", False), ("n", "Fuji", False), ("y", "North", True)],
+)
+def test_one_key_or_tap_chooses_the_block(
+    harness: WalkHarness, answer: str, block: str, is_shared: bool
+) -> None:
+    if is_shared:
+        plan_route(harness, 12)
     setup = WalkSetup(harness.store, lambda: FIRST_DAY)
     setup.sign_in("Ana")
     setup.choose_block("Fuji")
@@ -169,7 +215,7 @@ def test_one_key_or_tap_chooses_the_block(harness: WalkHarness, answer: str, blo
         await driven.press("y")
         assert isinstance(app.screen, WalkScreen) and "Block? Press A" in driven.read("TopBar")
         await driven.press("a", "escape")
-        await wait_until(lambda: not app.question_label)
+        await wait_until(lambda: bool(app.question_label) == is_shared)
         await driven.press("space")
         await wait_until(lambda: isinstance(app.screen, FilingQuestion))
         await driven.press("enter", "space")

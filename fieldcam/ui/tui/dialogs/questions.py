@@ -19,11 +19,12 @@ from fieldcam.season.commands.questions import DateChange, Growth, Question
 from fieldcam.season.commands.route_text import format_tags
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.entries import Entry
-from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.journal.season import Block, Capture
 from fieldcam.ui.tui.dialogs import answers
-from fieldcam.ui.tui.dialogs.basic import FormDialog
+from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, FormDialog
 from fieldcam.ui.tui.dialogs.walk import CORRECTION_HINT, DATE_FIELD, WalkQuestion
 from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.walk_text import format_owners
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.misdating import list_photos_since
 from fieldcam.workflows.walk.setup import WalkSetup, format_day
@@ -46,7 +47,7 @@ class QuestionDialogs:
         app: App[None],
         setup: WalkSetup | None,
         change_day: Callable[[date, Callable[[], str] | None], None],
-        switch_block: Callable[[ForeignTag], None],
+        switch_block: Callable[[Block, int], None],
         announce: Callable[[Notice], None],
     ) -> None:
         """Create the presenter.
@@ -55,7 +56,7 @@ class QuestionDialogs:
             app: The app.
             setup: The choice of the visit, or None if the app has only one walk.
             change_day: Starts a day's walk, after calling any function that moves work.
-            switch_block: Starts the walk of a tag's block.
+            switch_block: Starts the walk of a block at one of its tags.
             announce: Shows a message.
         """
         self._app = app
@@ -97,12 +98,25 @@ class QuestionDialogs:
         self._app.push_screen(dialog, answered)
 
     def _ask_about_block(self, tag: ForeignTag, state: WalkState, walk: Walk) -> None:
+        """Ask whether to switch to another block, and to which if several have the tag."""
+
+        def switch(index: int | None) -> None:
+            if index is not None:
+                self._switch_block(tag.blocks[index], tag.tag_id)
+
+        def choose() -> None:
+            labels = [block.label for block in tag.blocks]
+            self._app.push_screen(ChoiceDialog("Which block are you in?", labels), switch)
+
+        is_one = len(tag.blocks) == 1
+        stay = f"Answer No only if {state.block} has its own tag {tag.tag_id}."
+        if tag.is_shared:
+            stay = f"Answer No if you are in {state.block}."
         self._open(
-            f"Tag {tag.tag_id} belongs to {tag.block.label}. Switch to that block?"
-            f" Answer No only if {state.block} has its own tag {tag.tag_id}.",
-            partial(self._switch_block, tag),
+            f"{format_owners(tag)} Switch to {'that block' if is_one else 'one of those'}? {stay}",
+            partial(switch, 0) if is_one else choose,
             partial(walk.do, claim_tag, tag.tag_id),
-            partial(walk.do, ignore_tag, tag.tag_id),
+            (lambda: None) if tag.is_shared else partial(walk.do, ignore_tag, tag.tag_id),
         )
 
     def _ask_about_new_day(self, change: DateChange, state: WalkState, walk: Walk) -> None:
