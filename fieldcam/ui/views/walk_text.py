@@ -48,13 +48,20 @@ def build_question_band(question: str) -> Band:
 def build_waiting_band(question: Question) -> Band:
     """Return the band for a question that waits until the operator turns to it."""
     if isinstance(question, ForeignTag):
-        sentence = f"Tag {question.tag_id} belongs to {question.block.label}. {ANSWER_HINT}"
-        return Band(Tone.ASK, "? OTHER BLOCK", sentence, "? BLOCK", speech="which block")
+        headline = "? WHICH BLOCK" if question.is_shared else "? OTHER BLOCK"
+        sentence = f"{format_owners(question)} {ANSWER_HINT}"
+        return Band(Tone.ASK, headline, sentence, "? BLOCK", speech="which block")
     reason = "The computer's date has changed."
     if isinstance(question, Growth):
         reason = f"Tag {question.tag_id} has grown by {question.growth_mm:.1f} mm within one visit."
     sentence = f"{reason} Photos wait. {ANSWER_HINT}"
     return Band(Tone.ASK, "? DATE", sentence, "? DATE", speech="check the date")
+
+
+def format_owners(tag: ForeignTag) -> str:
+    """Say which other blocks have a tag."""
+    owners = tag.blocks[0].label if len(tag.blocks) == 1 else f"{len(tag.blocks)} other blocks"
+    return f"Tag {tag.tag_id} {'also ' * tag.is_shared}belongs to {owners}."
 
 
 def format_question_label(question: Question) -> str:
