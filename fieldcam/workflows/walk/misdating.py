@@ -223,7 +223,7 @@ def refile(store: Store, block: EntryId, wrong_day: date, first: Entry, day: dat
                 moved.append(step.id)
     store.append(events.Refiled(visit, tuple(moved), tuple(revoked)))
     what = format_count(len(photos), "photo") if photos else "today's entries"
-    return f"Moved {what} from {wrong_day:%d %b} to {day:%d %b}. Undo moves them back."
+    return f"Moved {what} from {wrong_day:%d %b} to {day:%d %b}. Press U to undo that."
 
 
 def _is_since(entry: Entry, first: Entry) -> bool:
@@ -280,12 +280,15 @@ def _makes_room(store: Store, season: Season, step: Entry) -> bool:
     event = step.events[0]
     if not isinstance(event, events.ListStored):
         return isinstance(event, events.Undone | events.PassExcluded | events.Skipped)
-    was_confirmed = False
     undone = (store.journal.find(undo.events[0].parent or "") for undo in season.undos)
-    for entry in sorted(filter(None, (*season.entries, *undone)), key=attrgetter("order")):
-        if entry.order >= step.order:
-            break
-        for earlier in entry.events:
-            if isinstance(earlier, events.ListStored) and earlier.subject == event.subject:
-                was_confirmed = earlier.checked.confirmation is not None
-    return was_confirmed and event.checked.confirmation is None
+    scan = event.tag_id, season.days.get(event.visit)  # Each crew may have its own ID for the day.
+    is_confirmed = {
+        entry: stored.checked.confirmation is not None
+        for entry in filter(None, (*season.entries, *undone))
+        for stored in entry.events
+        if isinstance(stored, events.ListStored)
+        and (stored.tag_id, season.days.get(stored.visit)) == scan
+    }
+    known = [entry for entry in is_confirmed if step.has_seen(entry)]
+    latest = (entry for entry in known if not any(other.has_seen(entry) for other in known))
+    return event.checked.confirmation is None and any(is_confirmed[entry] for entry in latest)
