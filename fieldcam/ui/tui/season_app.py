@@ -269,7 +269,10 @@ class SeasonApp(WalkApp):
     def _ask(self, question: Question) -> None:
         is_ready = isinstance(self.screen, Page) and not self._is_closing_walk
         if is_ready and self.walk is not None and self.state is not None:
-            self._questions.ask(question, self.state, self.walk)
+            try:
+                self._questions.ask(question, self.state, self.walk)
+            except StorageError as error:
+                self._announce(Notice(str(error), bad=True))
 
     def _change_day(self, day: date, refile: Callable[[], str] | None) -> None:
         """Go on with the visit of another day, after `refile` has moved any work."""

@@ -183,7 +183,7 @@ def test_typed_date_takes_the_photos_along(laptop: Laptop, answer: str, moved: l
             await driven.type(impossible)
             assert isinstance(driven.app.screen, FormDialog)
         await driven.type(str(LATER))
-        assert "Move the 1 photo of tag 12 before them" in driven.read(".box")
+        assert "Move the preceding 1 photo of tag 12" in driven.read(".box")
         await driven.press(answer)
         await wait_for_day(driven, LATER)
         assert not driven.app.question_label

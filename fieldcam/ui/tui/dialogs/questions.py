@@ -160,7 +160,7 @@ class QuestionDialogs:
 
         def ask_for_day() -> None:
             field = DATE_FIELD if is_today else replace(DATE_FIELD, initial=str(state.day))
-            form = FormDialog("On which day were they taken?", [field], parse_later_day)
+            form = FormDialog("What is the right date?", [field], parse_later_day)
             self._app.push_screen(form, given)
 
         def given(day: date | None) -> None:
@@ -171,8 +171,7 @@ class QuestionDialogs:
         photos = list_photos_since(state.season, growth.day, growth.first)
         self._open(
             f"Tag {growth.tag_id} has grown by up to {growth.growth_mm:.1f} mm within the visit of"
-            f" {dated}. Is that date wrong for the last {_format_photos(photos)}?"
-            " Yes moves them to the right day.",
+            f" {dated}. Is that date wrong? Yes moves {_format_photos(photos)} to the right day.",
             ask_for_day,
             partial(walk.do, confirm_date, growth.tag_id, growth.day),
         )
@@ -183,8 +182,8 @@ class QuestionDialogs:
         photos = list_photos_since(state.season, growth.day, growth.earliest)
         if unsure := [photo for photo in photos if photo.entry.seq < growth.first.seq]:
             self._open(
-                f"Move the {_format_photos(unsure)} before them to {format_day(day)} too?"
-                f" Press N if those are of {format_day(growth.day)}.",
+                f"Move the preceding {_format_photos(unsure)} to {format_day(day)} too?"
+                f" Press N to leave that work on {format_day(growth.day)}.",
                 partial(self._refile, growth.day, growth.earliest, day, walk_day),
                 move_grown,
             )
