@@ -54,7 +54,7 @@ def build_waiting_band(question: Question) -> Band:
     reason = "The computer's date has changed."
     if isinstance(question, Growth):
         reason = f"Tag {question.tag_id} has grown by {question.growth_mm:.1f} mm within one visit."
-    sentence = f"{reason} Photos wait. {ANSWER_HINT}"
+    sentence = f"{reason} The walk waits. {ANSWER_HINT}"
     return Band(Tone.ASK, "? DATE", sentence, "? DATE", speech="check the date")
 
 
