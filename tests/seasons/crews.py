@@ -32,7 +32,7 @@ from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
-from fieldcam.storage.journal.events import Exclusion, PassExcluded
+from fieldcam.storage.journal.events import WalkOpened
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer
@@ -575,28 +575,64 @@ class WalkingCrew(Crew):
             else:
                 self._measure(tag_id)
 
-    def _start_with_stopped_clock(self, tag_id: int) -> None:
-        """Photograph a grown cluster under the first visit's date, and answer that it is wrong."""
-        scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
+    def can_show_growth(self, tag_id: int) -> bool:
+        """Return whether the first visit's photos show enough fruit that has grown since."""
         season = self.load_season()
         rows = season.load_list(tag_id, FIRST_DAY).fruitlets
         seen = [identify_refs(self.orchard, season, tag_id, row.refs) for row in rows if row.refs]
-        if sum(fruit in seen and fruit.rate_mm_per_day > 0.5 for fruit in scene.fruit) < 3:
-            return
+        on_tree = self.orchard.list_fruit(tag_id, self.day)
+        return sum(fruit in seen and fruit.rate_mm_per_day > 0.5 for fruit in on_tree) >= 3
+
+    def _start_with_stopped_clock(self, tag_id: int) -> None:
+        if self.can_show_growth(tag_id):
+            with self._stopping_clock(tag_id, is_left_open=False) as scene:
+                self._come_back_and_shoot(scene)
+
+    def retake_under_stopped_clock(self, tag_id: int, is_left_open: bool) -> None:
+        """Find a cluster done, because the date is the first visit's, and circle it again."""
+        with self._stopping_clock(tag_id, is_left_open) as scene:
+            self._retake(tag_id)
+            self.circle(replace(scene, is_mixup=True))
+
+    @contextmanager
+    def _stopping_clock(self, tag_id: int, is_left_open: bool) -> Iterator[Scene]:
+        """Yield today's scene to photograph under the first visit's date, and then correct that.
+
+        The crew discards the photos once they are on the right day, and so begins its visit anew.
+        """
+        scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
         self.quit()
+        before = self.load_season()
         self.day = FIRST_DAY
-        with self.changing_nothing(tag_id, "the clock has stood still since then"):
-            self.walk.is_clock_stopped = True
-            self._come_back_and_shoot(scene)
-            growth = self.walk.state.question
-            assert isinstance(growth, Growth), "2: a photo of another day joined without a question"
-            self.quit()
-            with self.laptop.opened() as store:
-                block = store.choose_season("North").block.id
-                store.transact(refile, store, block, FIRST_DAY, growth.first, scene.day)
-                store.append(PassExcluded(block, (growth.first.id,), Exclusion.RETAKEN))
+        self.tell(tag_id, "the clock has stood still" + ", and the app is open" * is_left_open)
+        walk = self.walk
+        walk.is_clock_stopped = True
+        if is_left_open:  # The simulation closes the app every evening.
+            walk.harness.live._growth._started = 0  # type: ignore[union-attr]  # noqa: SLF001
+        else:
+            walk.harness.store.append(WalkOpened(before.block.id, walk.harness.visit))
+        yield scene
+        growth = walk.state.question
+        assert isinstance(growth, Growth), "2: photos of another day joined without a question"
         self.quit()
         self.day = scene.day
+        with self.laptop.opened() as store:
+            store.transact(refile, store, before.block.id, FIRST_DAY, growth.first, scene.day)
+            after = store.choose_season("North")
+        new = [photo for photo in after.captures.values() if photo.id not in before.captures]
+        assert {photo.day for photo in new} == {scene.day}, "2: a photo kept the wrong date"
+        assert not any(photo.is_discarded for photo in new), "2: today's photos were discarded"
+        self._retake(tag_id)
+        old, restored = (read_lists(season, tag_id) for season in (before, self.load_season()))
+        assert restored == old, f"6: the stopped clock changed {old} to {restored}"
+        self.quit()
+
+    def circle(self, scene: Scene) -> None:
+        """Draw an arc around a cluster, and wait for the results."""
+        walk = self.walk
+        self._aim(scene)
+        walk.play(walk.hand.hold(1.25), walk.hand.trace(ARC, 1), walk.hand.stay())
+        walk.deliver_results()
 
     def repeat_other_crew(self, tag_id: int) -> None:
         """Scan a cluster that another crew has just measured, without knowing that."""

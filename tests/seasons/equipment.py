@@ -16,12 +16,14 @@ from PIL import Image
 from support.factories.clusters import CAMERA, Pose, Sphere, made_view
 from support.factories.results import encoded
 from support.fake_clips import Loop, Phone, read_clip
-from support.requests import do
+from support.requests import Request, do
 from support.walks.live import WalkHarness
 from support.walks.stepped import SteppedWalk
 
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError
 from fieldcam.season.commands.captures import confirm_date
+from fieldcam.season.commands.foreign_tags import ForeignTag
+from fieldcam.season.commands.navigation import claim_tag
 from fieldcam.season.commands.questions import Growth
 from fieldcam.types import (
     TAG_SIZE_MM,
@@ -45,6 +47,7 @@ from fieldcam.vision.providers import CPU
 from fieldcam.workflows.importing.files import Video
 from fieldcam.workflows.importing.requests import ImportRequest
 from fieldcam.workflows.importing.view_selection import PassExtractor
+from fieldcam.workflows.walk.messages import AnswerRequired
 from seasons.orchard import Fruit
 
 SD_MM = 0.1
@@ -69,6 +72,8 @@ class Scene:
     neighbors: tuple[Fruit, ...] = ()
     noise_mm: float = 0.0
     """The standard deviation of each measured size."""
+    is_mixup: bool = False
+    """Whether `Mixups` has added it to the story, whose other photos it must leave as they are."""
 
     @property
     def shown(self) -> tuple[Fruit, ...]:
@@ -115,6 +120,7 @@ class OrchardWalk(SteppedWalk):
     """A stepped walk whose photos show `scene`. Its networks leave the GPU after a crash."""
 
     is_clock_stopped = False
+    is_in_own_block = True
 
     def __init__(self, harness: WalkHarness, photos: dict[str, tuple[Scene, Pose]]) -> None:
         """Start a walk. `photos` is shared, because any walk may analyze any other's photos."""
@@ -130,13 +136,29 @@ class OrchardWalk(SteppedWalk):
         super().__init__(harness)
 
     def settle(self) -> None:
-        """Run all of the walk's tasks, and answer truly if the right date is questioned."""
+        """Run all of the walk's tasks, and answer truly if the right date or block is doubted."""
         super().settle()
-        while isinstance(growth := self.state.question, Growth) and not self.is_clock_stopped:
-            self.false_doubts += 1
-            self.harness.send(do(confirm_date, growth.tag_id, growth.day))
+        while (answer := self._find_answer()) is not None:
+            question = self.state.question
+            self.false_doubts += isinstance(question, Growth)
+            self.harness.send(answer)
             super().settle()
-            assert self.state.question != growth, "the answer did not end the question"
+            assert self.state.question != question, "the answer did not end the question"
+
+    def _find_answer(self) -> Request | None:
+        match self.state.question:
+            case Growth(tag_id, day) if not self.is_clock_stopped:
+                return do(confirm_date, tag_id, day)
+            case ForeignTag(tag_id, is_shared=True) if self.is_in_own_block:
+                return do(claim_tag, tag_id)
+        return None
+
+    def send(self, command: Request) -> None:
+        """Send a request, and repeat it if a question has held it back."""
+        known = len(self.events)
+        super().send(command)
+        if any(isinstance(event, AnswerRequired) for event in self.events[known:]):
+            super().send(command)
 
     def _measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: object
@@ -157,7 +179,8 @@ class OrchardWalk(SteppedWalk):
     def on_saved(self, saved: SavedCapture) -> None:
         assert self.scene is not None
         # No two photos are from exactly the same direction.
-        yaw_deg = self.hand.yaw_deg + len(self._photos) / 1000
+        taken = sum(scene.is_mixup == self.scene.is_mixup for scene, _ in self._photos.values())
+        yaw_deg = self.hand.yaw_deg + taken / 1000
         self._photos[saved.key] = self.scene, Pose(orbit_deg=yaw_deg, rise_deg=self.hand.rise_deg)
 
     def deliver_results(self) -> None:

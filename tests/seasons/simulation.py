@@ -20,6 +20,7 @@ from fieldcam.vision.providers import PROVIDERS_VARIABLE
 from seasons.checks import check_folder, check_forecast, read_lists, read_table
 from seasons.crews import FilmingCrew, WalkingCrew
 from seasons.equipment import GPU, OrchardPhone, OrchardRecorder, Scene
+from seasons.mixups import Mixups
 from seasons.orchard import (
     BLOOM_CLUSTERS,
     FOREIGN_TAG,
@@ -96,16 +97,18 @@ def _run(
         target = orchard.target or None
         store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, BLOOM_CLUSTERS))
         store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, target))
+    mixups = Mixups(orchard)
     for crew in crews:
         with crew.laptop.opened() as store:
+            mixups.prepare(store)
             store.append(TagAssigned(store.ensure_block(BlockCreated("South")), FOREIGN_TAG))
     for day in orchard.visits:
         upgrade.today = day
-        _work(orchard, crews, day, list(orchard.clusters), stick)
+        _work(orchard, crews, day, list(orchard.clusters), stick, mixups)
         left = [tag for tag in orchard.clusters if orchard.get_expected(tag, day) is Expected.TO_DO]
         if left and orchard.happens(Behavior.NEXT_DAY, 0.7):
             upgrade.today = next_day = day + timedelta(days=1)
-            _work(orchard, crews, next_day, left, stick)
+            _work(orchard, crews, next_day, left, stick, mixups)
 
     with crews[0].laptop.opened() as store:  # The forecast asks for the last spray.
         store.append(Unsprayed(block))
@@ -118,6 +121,7 @@ def _run(
     forget_caches()
     with office.opened() as store:
         table = check_folder(orchard, store)
+        mixups.check(store)
         has_advice = check_forecast(orchard, store)
     for crew in crews:
         with crew.laptop.opened() as store:
@@ -133,11 +137,14 @@ def _work(
     day: date,
     tags: list[int],
     stick: Stick,
+    mixups: Mixups,
 ) -> None:
     """Let the crews share some clusters for a day, sync in the evening, and check the result."""
     crews = orchard.rng.sample(crews, len(crews))  # So they continue each other's clusters.
     for index, crew in enumerate(crews):
         crew.day = day
+        if isinstance(crew, WalkingCrew):
+            mixups.begin_day(crew, tags[index :: len(crews)])
         crew.visit(tags[index :: len(crews)])
         is_measured = orchard.get_expected(tags[0], day) is Expected.MEASURED
         if index and isinstance(crew, WalkingCrew) and is_measured and orchard.rng.random() < 0.5:
