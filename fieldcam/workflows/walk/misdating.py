@@ -40,9 +40,9 @@ class GrowthWatch:
         self._device = device
         self._started = season.entries[-1].logical_time + 1
         self._photos: dict[tuple[int | None, date], EntryId] = {}
-        """A photo of each watched scan."""
-        self._found: dict[EntryId, tuple[Scan, Growth | None]] = {}
-        """By that photo, the scan as it was last searched, and what it showed."""
+        """The latest photo of each watched scan. Undo may move it to another day."""
+        self._found: dict[tuple[int, date], tuple[Scan, Growth | None]] = {}
+        """By its tag and day, each scan as it was last searched, and what it showed."""
         self._changes_mm: dict[tuple[tuple[EntryId, ...], ...], float | None] = {}
         own = [photo for photo in season.captures.values() if self._is_own(photo)]
         scans = [next(run) for _, run in groupby(own, lambda photo: (photo.tag_id, photo.day))]
@@ -54,7 +54,7 @@ class GrowthWatch:
 
     def watch(self, photo: Capture) -> None:
         """Add a photo's scan to the search."""
-        self._photos.setdefault((photo.tag_id, photo.day), photo.id)
+        self._photos[photo.tag_id, photo.day] = photo.id
 
     def find(self, season: StoredSeason, busy: Container[int | None]) -> Growth | None:
         """Return the first growth that awaits an answer. The `busy` tags are searched later."""
@@ -63,11 +63,11 @@ class GrowthWatch:
             if (photo := season.captures.get(key)) is None or photo.tag_id is None:
                 continue
             scan = season.get_scan(photo.tag_id, photo.day)
-            searched, growth = self._found.get(key, (None, None))
+            searched, growth = self._found.get((scan.tag_id, scan.day), (None, None))
             if scan is not searched and scan.tag_id not in busy:
                 with suppress(CorruptResultError):  # The walk reports that, and analyzes it again.
                     growth = self._search(season, scan)
-                self._found[key] = scan, growth
+                self._found[scan.tag_id, scan.day] = scan, growth
             if growth is not None:
                 found.append(growth)
         return min(found, key=lambda growth: growth.first.order, default=None)
@@ -223,7 +223,7 @@ def refile(store: Store, block: EntryId, wrong_day: date, first: Entry, day: dat
                 moved.append(step.id)
     store.append(events.Refiled(visit, tuple(moved), tuple(revoked)))
     what = format_count(len(photos), "photo") if photos else "today's entries"
-    return f"Moved {what} from {wrong_day:%d %b} to {day:%d %b}. Press U to undo that."
+    return f"Moved {what} from {wrong_day:%d %b} to {day:%d %b}. Undo takes that back."
 
 
 def _is_since(entry: Entry, first: Entry) -> bool:

@@ -2,12 +2,13 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 from support.factories.clusters import Sphere, later, ring, zigzag
-from support.requests import CONFIRM, SHOOT, SKIP, START_PREVIEW, do, on_list
+from support.requests import CONFIRM, REFRESH, SHOOT, SKIP, START_PREVIEW, do, on_list
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, START, SteppingClock, StoredWalk, small_store
@@ -15,7 +16,7 @@ from support.walks.stored import FIRST_DAY, START, SteppingClock, StoredWalk, sm
 from fieldcam.season.commands.captures import confirm_date, retake
 from fieldcam.season.commands.checks import reopen
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.questions import Growth
+from fieldcam.season.commands.questions import DateChange, Growth
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.entries import Moment
@@ -125,6 +126,24 @@ def test_question_holds_the_walk_until_it_is_answered(walk: SteppedWalk) -> None
     walk.restart()
     circle(walk, 12, ring())
     assert walk.state.question is None and read_sizes(walk, 12)
+
+
+def test_new_date_holds_the_automatic_photos_until_it_is_answered(tmp_path: Path) -> None:
+    changes: list[DateChange | None] = [None]
+    with open_walk_harness(tmp_path) as harness:
+        start = partial(harness.start, another_day=lambda: changes[-1])
+        with patch.object(harness, "start", start):
+            walk = SteppedWalk(harness)
+        walk.plug(True)
+        walk.send(START_PREVIEW)
+        walk.play(walk.hand.walk_to(11))
+        changes.append(DateChange(FIRST_DAY, TODAY))
+        walk.play(walk.hand.hold(3))
+        assert (walk.state.question, harness.captures) == (changes[-1], ())
+        changes.append(None)
+        walk.send(REFRESH)
+        walk.play(walk.hand.hold(1))
+        assert walk.state.question is None and harness.captures
 
 
 def test_answer_covers_only_the_photos_before_it(walk: SteppedWalk) -> None:
