@@ -31,6 +31,8 @@ from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.report import GrowthReport
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.season.queries.forecast import build_record, forecast_block, load_clusters
+from fieldcam.storage.journal.entries import Entry
+from fieldcam.storage.journal.events import ListProposed
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import update_tables
@@ -91,6 +93,11 @@ def read_lists(season: StoredSeason, tag_id: int) -> dict[date, tuple[str, list[
         if listed.used or listed.present or listed.outcome != "unknown":
             lists[day] = listed.outcome.value, _list_rows(listed)
     return lists
+
+
+def list_steps(season: StoredSeason) -> list[Entry]:
+    """Return a season's entries without the tracker's, which a walk stores whenever it is idle."""
+    return [entry for entry in season.entries if not isinstance(entry.events[0], ListProposed)]
 
 
 def read_members(

@@ -48,6 +48,7 @@ from seasons.checks import (
     check_stop,
     identify,
     identify_refs,
+    list_steps,
     read_lists,
     read_members,
 )
@@ -416,13 +417,13 @@ class Crew:
     def _touch_by_accident(self, check: Checker, tag_id: int) -> None:
         """Tap a gray ring or the foliage, and take back whatever that did."""
         before = read_lists(self.load_season(), tag_id)
-        entries = self.load_season().entries
+        steps = list_steps(self.load_season())
         self.tell(tag_id, "touches the picture by accident")
         rings = [ring.outline.center_px for ring in check.view.sketch.marks.rings]
         check.tap(self.orchard.rng.choice([(5.0, 5.0), *rings]))
         if check.model.is_busy:
             check.press(Control.BACK)
-        if self.load_season().entries != entries:
+        if list_steps(self.load_season()) != steps:
             self.command(undo.undo_in_cluster, tag_id)
         assert read_lists(self.load_season(), tag_id) == before, "7: a touch changed the list"
 
@@ -837,11 +838,11 @@ class WalkingCrew(Crew):
     def _tap_late(self, subject: CommandSubject) -> None:
         """Deliver the viewfinder's taps about an earlier scan, which must change nothing."""
         walk = self.walk
-        season = walk.state.season
+        steps = list_steps(walk.state.season)
         if subject != CommandSubject.from_state(walk.state):
             for command in captures.retake, undo.undo_last:
                 walk.send(do(run_if_current, subject, command))
-            assert walk.state.season.entries == season.entries, "4: a late tap had an effect"
+            assert list_steps(walk.state.season) == steps, "4: a late tap had an effect"
 
     def _measure(self, tag_id: int) -> None:
         orchard = self.orchard

@@ -73,8 +73,8 @@ def _equip(
     patch.setattr("fieldcam.workflows.walk.shutter.now", SteppingClock())
     patch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
     # These threads follow the wall clock. The checks update the tables themselves.
-    for service in ("BackgroundTables", "BackgroundVerifier"):
-        patch.setattr(f"fieldcam.workflows.walk.live_walk.{service}", Mock(return_value=Mock()))
+    patch.setattr("fieldcam.workflows.walk.live_walk.BackgroundTables", _save_lists_at_once)
+    patch.setattr("fieldcam.workflows.walk.live_walk.BackgroundVerifier", Mock())
     if orchard.equipment is not Equipment.WALK:
         is_phone = orchard.equipment is Equipment.PHONE
         camera = OrchardPhone(folder) if is_phone else OrchardRecorder(folder)
@@ -83,6 +83,10 @@ def _equip(
     photos: dict[str, tuple[Scene, Pose]] = {}
     names = ["ann", "bob"] if Behavior.TWO_CREWS in orchard.behaviors else ["ann"]
     return [WalkingCrew(orchard, folder / name, photos) for name in names]
+
+
+def _save_lists_at_once(store, notify):
+    return Mock(update=lambda block: store.save_lists(store.load_season(block)))
 
 
 def _run(
