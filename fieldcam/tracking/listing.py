@@ -206,8 +206,8 @@ def _list_fruitlet(
     before = earlier[max(earlier)].presence if earlier else None
     absence = Presence.FALLEN if before is Presence.FALLEN else Presence.NOT_SEEN
     today = track.visits.get(day) or StoredRow(presence=absence)
-    sightings = {on: row.sighting for on, row in track.visits.items()}
     sized_on = max((on for on, row in earlier.items() if row.diameter_mm), default=day)
+    sightings = {on: row.sighting for on, row in track.visits.items() if sized_on <= on <= day}
     judged = judge_growth(sightings, sized_on, day, source)
     ring = next((ring for ring in guidance.rings if ring.number == track.number), None)
     return ListedFruitlet(

@@ -11,6 +11,7 @@ new field needs a default.
 from collections import Counter
 from datetime import date
 from enum import StrEnum
+from functools import cached_property
 from hashlib import sha256
 from typing import Annotated, Self
 
@@ -99,7 +100,7 @@ class Place(msgspec.Struct, frozen=True, array_like=True):
     """Its latest size, or a typical one. This is for geometry, and is never reported."""
 
 
-class StoredRow(msgspec.Struct, frozen=True, omit_defaults=True):
+class StoredRow(msgspec.Struct, frozen=True, omit_defaults=True, dict=True):
     """One fruitlet that the cluster has had, as it is on the list's day."""
 
     number: Number | None = None
@@ -151,7 +152,7 @@ class StoredRow(msgspec.Struct, frozen=True, omit_defaults=True):
         """Whether the fruitlet was seen on the tree, with or without a size."""
         return self.presence in (Presence.SIZED, Presence.SEEN)
 
-    @property
+    @cached_property
     def refs(self) -> tuple[DetectionRef, ...]:
         """Its detections in the results that the list was made from."""
         pairs = zip(self.pixels, self.detections, strict=False)
@@ -162,7 +163,7 @@ class StoredRow(msgspec.Struct, frozen=True, omit_defaults=True):
         """Its link, if a person made that."""
         return self.link if self.link and self.link.made_by is Author.PERSON else None
 
-    @property
+    @cached_property
     def sighting(self) -> Sighting:
         """Its state and size, as input for the growth model."""
         confidence = 1.0 if not self.link or self.link.confidence is None else self.link.confidence

@@ -162,9 +162,10 @@ def _collect_methods(season: StoredSeason, listed: FruitletList) -> frozenset[Ha
 
 def _iter_disputed_scans(season: StoredSeason) -> Iterator[tuple[int, date]]:
     for visit in season.visits.values():
+        is_mixed = visit.is_partly_recalibrated
         for scan in visit.scans:
             facts = scan.facts, *(capture.facts for capture in scan.captures)
-            if visit.is_partly_recalibrated or any(part.conflicts for part in facts):
+            if is_mixed or any(part.conflicts for part in facts):
                 yield scan.tag_id, visit.day
 
 

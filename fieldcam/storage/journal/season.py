@@ -377,12 +377,12 @@ class Scan:
         """The active captures, without those of interrupted passes."""
         return select_conclusive(self.active)
 
-    @property
+    @cached_property
     def is_ready(self) -> bool:
         """Whether its active captures `are_ready`."""
         return are_ready(self.active)
 
-    @property
+    @cached_property
     def has_measurements(self) -> bool:
         """Whether it has a good photo or a person's whole account. Its outcome may be unknown."""
         has_photo = any(view.may_be_used for view in self.conclusive) and self.is_ready
@@ -439,7 +439,7 @@ class Scan:
                 active = later
         return active
 
-    @property
+    @cached_property
     def views(self) -> list[Capture]:
         """The active captures that have a result. A glance does not overrule a count of 0."""
         if self.called_bare is not None and not any(view.may_be_used for view in self.conclusive):
