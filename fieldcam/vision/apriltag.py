@@ -4,6 +4,7 @@ pyproject.toml chooses `pupil-apriltags` where it has a wheel, and `pyapriltags`
 """
 
 import threading
+from collections.abc import Iterable
 from dataclasses import dataclass
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
@@ -30,10 +31,21 @@ class Detection:
 
 
 class _SafeDetector(Detector):
-    """A detector that frees its C resources in a safe order.
+    """A detector that can have several families, and frees its C resources in a safe order.
 
-    `pupil-apriltags` frees the tag family first, although destroying the detector still reads it.
+    `pupil-apriltags` loads only one of the families that it is given. It also frees that first,
+    although destroying the detector still reads it.
     """
+
+    def add_family(self, name: str) -> None:
+        """Detect a further family, correcting one wrong bit.
+
+        The bindings correct two, which takes a table of 170 MB for tagStandard41h12.
+        """
+        create = getattr(self.libc, f"{name}_create")
+        create.restype = type(next(iter(self.tag_families.values())))
+        self.tag_families[name] = family = create()
+        self.libc.apriltag_detector_add_family_bits(self.tag_detector_ptr, family, 1)
 
     def __del__(self) -> None:
         if self.tag_detector_ptr is None:
@@ -51,8 +63,8 @@ class _SafeDetector(Detector):
 class SharedDetector:
     """A thread-safe detector. The C code processes one image at a time."""
 
-    def __init__(self, families: str, decimation: float = 1.0) -> None:
-        """Create a detector for space-separated `families` that searches at 1 / `decimation`.
+    def __init__(self, family: str, decimation: float = 1.0, others: Iterable[str] = ()) -> None:
+        """Create a detector for a family and any `others` that searches at 1 / `decimation`.
 
         Decoding and corner positions use the full-resolution image.
         """
@@ -60,8 +72,10 @@ class SharedDetector:
         # The library occasionally crashes with more threads, because its worker pool starts before
         # its mutexes are initialized (AprilRobotics/apriltag issue 339).
         self._detector = _SafeDetector(
-            families=families, nthreads=1, quad_decimate=decimation, refine_edges=0
+            families=family, nthreads=1, quad_decimate=decimation, refine_edges=0
         )
+        for other in others:
+            self._detector.add_family(other)
 
     def detect(self, gray: ImageU8) -> list[Detection]:
         """Return all candidates in an (H, W) image."""

@@ -402,7 +402,8 @@ def _detect_aruco_family(gray: ImageU8) -> str:
 
 @lru_cache(maxsize=1)
 def _other_family_detector() -> SharedDetector:
-    return SharedDetector(" ".join(OTHER_APRILTAG_FAMILIES))
+    first, *others = OTHER_APRILTAG_FAMILIES
+    return SharedDetector(first, others=others)
 
 
 def render_tag_cells(tag_id: int) -> ImageU8:
