@@ -152,12 +152,12 @@ def open_progress(noun: str | None) -> Iterator[Callable[[int, int], None]]:
         return
 
     from rich.console import Console
-    from rich.progress import BarColumn, Progress
+    from rich.progress import BarColumn, Progress, TextColumn
 
     # Without redirection and a refresh thread, stdout stays free for the result.
     with Progress(
         BarColumn(),
-        "{task.description}",
+        TextColumn("{task.description}", markup=False),
         console=Console(stderr=True),
         auto_refresh=False,
         transient=True,

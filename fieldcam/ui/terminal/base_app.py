@@ -25,6 +25,7 @@ from rich.console import RenderableType
 from textual._compositor import ChopsUpdate
 from textual.app import App, ReturnType
 from textual.binding import Binding
+from textual.content import Content
 from textual.dom import DOMNode
 from textual.driver import Driver
 from textual.events import Event, Key, Paste
@@ -67,6 +68,9 @@ Result = TypeVar("Result")
 # After a redraw, Textual's timer is idle for up to two periods. At its default rate of 60 Hz, a key
 # that follows a live frame would wait 33 ms.
 textual.screen.UPDATE_PERIOD = 1 / 120  # type: ignore[misc]
+# Textual reads a string as markup wherever it takes one, and titles and buttons have no option
+# against that. Any string may hold a user's text, so the parser is off, and styles need `Content`.
+Content.from_markup = staticmethod(partial(Content.from_text, markup=False))  # type: ignore[method-assign]
 
 
 @dataclass
@@ -344,7 +348,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
 
     def report_error(self, text: str) -> None:
         """Tell the user about a background worker's error; subclasses override this."""
-        self.notify(text, severity="error", markup=False)
+        self.notify(text, severity="error")
 
     def _handle_exception(self, error: Exception) -> None:
         """Report a background worker's error and go on. Textual would end the app."""

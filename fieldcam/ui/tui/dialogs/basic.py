@@ -212,7 +212,7 @@ class FormDialog(PromptDialog[Answer]):
         yield PlainText(self._question)
         for field in self._fields:
             with Horizontal(classes="field"):
-                yield Label(field.label, markup=False)
+                yield Label(field.label)
                 yield Input(field.initial, max_length=MAX_NOTE_CHARS)
         yield PlainText(id="wrong")
         with Horizontal(classes="keys"):
@@ -280,7 +280,7 @@ class ChoiceDialog(PromptDialog[int]):
     def body(self) -> ComposeResult:
         """Yield the question and the choices."""
         yield PlainText(self._question)
-        yield OptionList(*(Option(line) for line in self._lines), markup=False)
+        yield OptionList(*(Option(line) for line in self._lines))
         with Horizontal(classes="keys"):
             yield BigButton("Esc  Back", action="screen.dismiss")
 

@@ -12,6 +12,8 @@ from typing import ClassVar
 from msgspec.structs import replace
 from textual.app import App, ComposeResult
 from textual.binding import Binding, BindingType
+from textual.content import Content
+from textual.style import Style
 from textual.widgets import Input
 
 from fieldcam._util.atomic import check_new_target, write_target
@@ -77,9 +79,8 @@ class ReviewDialog(FormDialog[Spreadsheet | bool]):
         """Yield the summary and the form."""
         lines = PlainText("\n".join(reading_lines(self._summary)))
         panel = titled(ScrollPanel(lines, id="read"), "What was read")
-        panel.border_subtitle = (
-            "[@click=screen.dismiss(True)]F2 Change which dates and columns are used[/]"
-        )
+        link = Style.from_meta({"@click": "screen.dismiss(True)"})
+        panel.border_subtitle = Content.styled("F2 Change which dates and columns are used", link)
         yield panel
         yield from super().body()
 

@@ -32,7 +32,7 @@ class SyncDialog(PromptDialog[Choice]):
         super().__init__()
         self._report = PlainText(id="sync-report")
         self._question = PlainText()
-        self._options = OptionList(markup=False)
+        self._options = OptionList()
         self._choices: Sequence[Choice] = ()
 
     def body(self) -> ComposeResult:

@@ -54,11 +54,11 @@ class TreeTable(PromptDialog[None]):
         yield PlainText(
             f"{self._question} Type {CLEAR} to clear a value.\n\n{TREE_HEADING}", id="top"
         )
-        rows = OptionList(*format_tree_rows(self._state), markup=False)
+        rows = OptionList(*format_tree_rows(self._state))
         rows.can_focus = False
         yield rows
         with Horizontal(classes="field"):
-            yield Label(markup=False)
+            yield Label()
             yield Input(max_length=MAX_NOTE_CHARS)
         yield PlainText(HINT, id="wrong")
 

@@ -54,7 +54,7 @@ class SetUpScreen(FullScreen):
     def body(self) -> ComposeResult:
         """Yield the band and the settings."""
         yield BandPanel()
-        yield titled(OptionList(id="subjects", markup=False), "Settings")
+        yield titled(OptionList(id="subjects"), "Settings")
         yield PlainText(id="message")
 
     def on_mount(self) -> None:

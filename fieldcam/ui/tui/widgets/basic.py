@@ -49,22 +49,18 @@ def titled(widget: Widget, title: str) -> Widget:
 
 def set_titles(panel: Widget, title: str, subtitle: str = "") -> None:
     """Set a panel's titles unless they are unchanged, because that would repaint its picture."""
-    if (panel.border_title or "", panel.border_subtitle or "") != (title, subtitle):
+    shown = panel.border_title or "", panel.border_subtitle or ""
+    if shown != (Content(title).markup, Content(subtitle).markup):
         panel.border_title = title
         panel.border_subtitle = subtitle
 
 
 class PlainText(Static):
-    """A `Static` without markup that is cheap to update with every state.
+    """A `Static` that is cheap to update with every state.
 
     Textual lays out the whole screen on each update of a `Static`. This one does so only if the
     new content can change its size.
     """
-
-    def __init__(
-        self, content: VisualType = "", *, id: str | None = None, classes: str = ""
-    ) -> None:
-        super().__init__(content, id=id, classes=classes, markup=False)
 
     def update(self, content: VisualType = "", *, layout: bool = True) -> None:
         """Replace the content if it has changed."""
