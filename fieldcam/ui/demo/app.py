@@ -57,7 +57,7 @@ INTRODUCTION = (
 )
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."
-PAUSED = "Paused. Press P to go on, or press Ctrl+R to start again."
+PAUSED = "Paused. On the keyboard, P goes on and Ctrl+R starts again."
 YOUR_TURN = "Your turn: click a fruit to correct the list, or confirm it as it is."
 SYNCING = "The demo syncs to a drive, as S does. The top bar shows the progress."
 AT_OFFICE = "The drive goes to the office, which runs `fieldcam office ingest`."

@@ -97,7 +97,7 @@ def run_app(
     )
     app.manager = get_service_manager(os.environ)
     if data is not None:
-        app.viewfinder = Viewfinder(app, data, app.action_pause)
+        app.viewfinder = Viewfinder(app, data)
         if viewfinder is not None:
             app.viewfinder.open(viewfinder)
             print_notice(f"Viewfinder: {app.viewfinder.link}")

@@ -56,6 +56,22 @@ class Band:
     """Whether the scan needs no more views, so that the operator can check its fruitlets."""
 
 
-def format_menu_hint(name: str) -> str:
-    """Return how to run a command that has no key, such as "Press / and choose Device"."""
-    return f"Press / and choose {name}"
+@dataclass(frozen=True, slots=True)
+class ControlNames:
+    """What a front end calls the controls that a band mentions, each after the word "press"."""
+
+    photo: str
+    count: str
+    next_list: str
+    resume: str
+    answer: str
+    keyboard: str
+    """What follows a key that has no button, to say where it is."""
+
+    def format_menu_hint(self, name: str) -> str:
+        """Return how to run a command that has no key, such as "Press / and choose Device"."""
+        return f"Press /{self.keyboard} and choose {name}"
+
+
+KEYS = ControlNames("Space", "#", "Tab", "/ and choose Pause", "A to answer", "")
+BUTTONS = ControlNames("Photo", "Count", "Next list", "Resume", "Answer", " on the laptop")

@@ -1,7 +1,6 @@
 """The words of a check: why a list needs one, and what confirming it says."""
 
 from datetime import date
-from enum import StrEnum
 
 from fieldcam._util.text import format_count
 from fieldcam.report.growth_warnings import format_day
@@ -36,20 +35,6 @@ DISAGREEMENTS = {
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
 LINK_QUESTION = "Is the ringed fruit in both photos one cluster?"
-
-
-class Speed(StrEnum):
-    """How a fruitlet's growth rate compares with its block's provisional cutoff."""
-
-    FAST = "fast"
-    SLOW = "slow"
-
-
-def classify_rate(row: ListedFruitlet, cutoff_mm_per_day: float | None) -> Speed | None:
-    """Return a fruitlet's speed, or None if it has no certain rate or the block no cutoff."""
-    if row.rate_mm_per_day is None or cutoff_mm_per_day is None:
-        return None
-    return Speed.FAST if row.rate_mm_per_day > cutoff_mm_per_day else Speed.SLOW
 
 
 def format_reason(listed: FruitletList) -> str:

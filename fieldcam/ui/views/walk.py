@@ -4,12 +4,13 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.subject import CommandSubject
 from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
 from fieldcam.types.state import CameraState
-from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.band import KEYS, Band, ControlNames, Tone
 from fieldcam.ui.views.check_text import format_tally
 from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, mark_expected, mark_live, sketch_photo
-from fieldcam.ui.views.walk_text import build_band
+from fieldcam.ui.views.walk_text import build_band, format_progress, name_place
 from fieldcam.workflows.walk.messages import Previewed
 
 
@@ -38,10 +39,31 @@ class WalkView:
         """Whether the camera is disconnected, or its live frames have stopped."""
         return self.state.camera is CameraState.LOST or self.is_picture_lost
 
+    @property
+    def subject(self) -> CommandSubject:
+        """The scan that a command would be about."""
+        return CommandSubject.from_state(self.state)
+
+    @property
+    def title(self) -> tuple[str, ...]:
+        """The cluster, its tree and the block."""
+        return *reversed(name_place(self.state.route, self.state.tag_id)), self.state.block
+
+    @property
+    def progress(self) -> str:
+        """How many clusters are finished."""
+        return format_progress(self.state)
+
+    def build_band(self, names: ControlNames) -> Band:
+        """Return the state and the next action."""
+        return build_band(
+            self.state, self.cue, self.unsaved, self.is_paused, self.is_picture_lost, names
+        )
+
     @cached_property
     def band(self) -> Band:
-        """The state and the next action."""
-        return build_band(self.state, self.cue, self.unsaved, self.is_paused, self.is_picture_lost)
+        """The band in the words of the terminal."""
+        return self.build_band(KEYS)
 
     @property
     def is_aiming(self) -> bool:

@@ -1,22 +1,24 @@
 """The band of a walk: its state and the next action, as words, color and sound."""
 
 from dataclasses import replace
+from datetime import date
 
 from fieldcam._util.text import format_count
+from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth, Question
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import Stage, WalkState
-from fieldcam.types import Answer, Presence, Status
+from fieldcam.types import Answer, Presence, Status, WalkRoute, cluster_name
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
-from fieldcam.ui.views.band import Band, Tone, Tune, format_menu_hint
+from fieldcam.ui.views.band import KEYS, Band, ControlNames, Tone, Tune
 from fieldcam.ui.views.check_text import format_reason, format_tally, name_unsettled
 from fieldcam.ui.views.scan_phase import ScanPhase, find_scan_phase
 
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
-ANSWER_HINT = "Press A to answer."
+SKIP_REMEDY = "photograph it instead."
 NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has started on the laptop.")
 
 
@@ -26,18 +28,21 @@ def build_band(
     unsaved: str = "",
     is_paused: bool = False,
     is_picture_lost: bool = False,
+    names: ControlNames = KEYS,
 ) -> Band:
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
-    if (error := _find_error(state, unsaved, is_picture_lost)) is not None:
+    if (error := _find_error(state, unsaved, is_picture_lost, names)) is not None:
         return error
     if state.question is not None:
-        return build_waiting_band(state.question)
-    band = _guide_aim(state, cue) or _find_activity(state) or _describe_scan(state, cue)
+        return build_waiting_band(state.question, names)
+    band = (
+        _guide_aim(state, cue, names) or _find_activity(state) or _describe_scan(state, cue, names)
+    )
     if not is_paused:
         return band
     if band.is_result:
         return replace(band, sentence=f"Paused. {band.sentence}")
-    return Band(Tone.PLAIN, "○ PAUSED", f"{format_resume_hint()} to go on.")
+    return Band(Tone.PLAIN, "○ PAUSED", f"Press {names.resume} to go on.")
 
 
 def build_question_band(question: str) -> Band:
@@ -45,16 +50,17 @@ def build_question_band(question: str) -> Band:
     return Band(Tone.ASK, "? QUESTION", question)
 
 
-def build_waiting_band(question: Question) -> Band:
+def build_waiting_band(question: Question, names: ControlNames = KEYS) -> Band:
     """Return the band for a question that waits until the operator turns to it."""
+    hint = f"Press {names.answer}."
     if isinstance(question, ForeignTag):
         headline = "? WHICH BLOCK" if question.is_shared else "? OTHER BLOCK"
-        sentence = f"{format_owners(question)} {ANSWER_HINT}"
+        sentence = f"{format_owners(question)} {hint}"
         return Band(Tone.ASK, headline, sentence, "? BLOCK", speech="which block")
     reason = "The computer's date has changed."
     if isinstance(question, Growth):
         reason = f"Tag {question.tag_id} has grown by {question.growth_mm:.1f} mm within one visit."
-    sentence = f"{reason} The walk waits. {ANSWER_HINT}"
+    sentence = f"{reason} The walk waits. {hint}"
     return Band(Tone.ASK, "? DATE", sentence, "? DATE", speech="check the date")
 
 
@@ -82,9 +88,23 @@ def build_check_band(listed: FruitletList) -> Band:
     return Band(Tone.ASK, "? CHECK", sentence, "", Tune.QUESTION, "check", is_result=True)
 
 
-def format_resume_hint() -> str:
-    """Say how to end a pause."""
-    return format_menu_hint("Pause")
+def format_skip_question(tag_id: int, remedy: str = SKIP_REMEDY) -> str:
+    """Ask why a cluster is skipped. `remedy` says how to record that all its fruit fell."""
+    return f"Why are you skipping tag {tag_id}? (optional)\nIf all its fruit fell, {remedy}"
+
+
+def name_place(route: WalkRoute, tag_id: int | None) -> tuple[str, ...]:
+    """Name a cluster's tree, if it has one, and the cluster. Return nothing for None."""
+    if tag_id is None:
+        return ()
+    stop = route.find_stop(tag_id)
+    name = cluster_name(tag_id).capitalize()
+    return (f"Tree {stop.tree}", name) if stop is not None and stop.tree else (name,)
+
+
+def format_count_question(tag_id: int, day: date) -> str:
+    """Ask for a count by eye."""
+    return f"Count every fruitlet of tag {tag_id} on {format_day(day)}, however small."
 
 
 def format_progress(state: WalkState) -> str:
@@ -98,18 +118,19 @@ def format_progress(state: WalkState) -> str:
     return ", ".join(filter(None, notes))
 
 
-def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
+def _describe_scan(state: WalkState, cue: Cue | None, names: ControlNames) -> Band:
     """Return the band for the phase of the current scan."""
     listed = state.fruitlets
     match find_scan_phase(state):
         case ScanPhase.NO_CLUSTER:
-            return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
+            if state.learning:
+                return _ask_for_new_tag(state, cue, names)
+            return build_end_band(state, names)
         case ScanPhase.SKIPPED:
-            return Band(
-                Tone.PLAIN, "○ SKIPPED", f"Press Space to photograph it. {_format_next(state)}"
-            )
+            sentence = f"Press {names.photo} to photograph it. {_format_next(state, names)}"
+            return Band(Tone.PLAIN, "○ SKIPPED", sentence)
         case ScanPhase.BARE:
-            sentence = f"This cluster has no fruit. {_format_next(state)}"
+            sentence = f"This cluster has no fruit. {_format_next(state, names)}"
             has_photos = bool(listed.used)
             return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", has_photos)
         case ScanPhase.INTERRUPTED:
@@ -122,11 +143,11 @@ def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
             sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
             return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
         case ScanPhase.NEEDS_VIEW:
-            return _ask_for_view(state, cue)
+            return _ask_for_view(state, cue, names)
         case ScanPhase.NEEDS_CHECK:
             return build_check_band(listed)
         case ScanPhase.DONE:
-            return _announce_done(state)
+            return _announce_done(state, names)
 
 
 def format_views(listed: FruitletList, is_live: bool = False) -> str:
@@ -139,41 +160,45 @@ def format_views(listed: FruitletList, is_live: bool = False) -> str:
     return f"{'■ ' * taken}{'□ ' * (needed - taken)}photo {taken + 1} of {needed}"
 
 
-def build_end_band(state: WalkState) -> Band:
+def build_end_band(state: WalkState, names: ControlNames = KEYS) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
     if rest := format_unfinished(state.route):
-        return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O to go there.")
+        return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O{names.keyboard} to go there.")
     if uncounted := state.route.uncounted:
         clusters = format_count(len(uncounted), "marked cluster")
-        return Band(Tone.ASK, "! COUNT", f"{clusters} to count at the tree. Press O to see which.")
-    sentence = "Press S to sync. The next visit is in three or more days."
+        sentence = f"{clusters} to count at the tree. Press O{names.keyboard} to see which."
+        return Band(Tone.ASK, "! COUNT", sentence)
+    sentence = f"Press S{names.keyboard} to sync. The next visit is in three or more days."
     if state.has_other_visit:
-        sentence = "Press S to sync. G shows the forecast."
+        sentence = f"Press S{names.keyboard} to sync. G shows the forecast."
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
 
 
-def _find_error(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band | None:
+def _find_error(
+    state: WalkState, unsaved: str, is_picture_lost: bool, names: ControlNames
+) -> Band | None:
     """Return the band for whatever stops the walk, or None."""
-    restart = f"{format_menu_hint('Restart analysis')}."
+    restart = f"{names.format_menu_hint('Restart analysis')}."
+    save = f"Press {names.photo} to save photos."
     if unsaved:
         headline = "NOT SAVED"
         sentence = unsaved
     elif state.camera is CameraState.LOST:
         cause = state.camera_error or "The camera is not responding. Check its cable."
         headline = "NO CAMERA"
-        sentence = f"{cause} Press Esc to go back, or M to use calipers."
+        sentence = f"{cause} Press Esc{names.keyboard} to go back, or M to use calipers."
     elif is_picture_lost:
         headline = "NO PREVIEW"
         sentence = "The camera sends no usable frames. Check its cable, and use no hub."
     elif state.analysis.state is AnalysisState.STOPPED:
         headline = "NO ANALYSIS"
-        sentence = f"The analysis stopped. {restart} Space saves photos."
+        sentence = f"The analysis stopped. {restart} {save}"
     elif state.uncalibrated and state.camera is CameraState.READY:
         headline = "NO CALIBRATION"
-        sentence = f"{state.uncalibrated} Space saves photos."
+        sentence = f"{state.uncalibrated} {save}"
     elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.capture.is_discarded:
         headline = "NO SIZES"
-        sentence = f"{state.shown.failure} Press Space to try again."
+        sentence = f"{state.shown.failure} Press {names.photo} to try again."
     else:
         return None
     return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.ERROR, headline.lower())
@@ -190,7 +215,7 @@ def _find_activity(state: WalkState) -> Band | None:
     return Band(Tone.BUSY, "● MEASURING", "The photos are saved. Wait, or walk on.")
 
 
-def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
+def _guide_aim(state: WalkState, cue: Cue | None, names: ControlNames) -> Band | None:
     """Return the band for an aim that outranks the scan's own step, or None."""
     if cue is None:
         return None
@@ -224,11 +249,11 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             sentence = "Saving is behind. Hold still until the last photo is saved."
             return Band(Tone.ASK, "! SAVING", sentence, "! WAIT", Tune.ERROR, "wait")
         case Guide.PRESS if state.camera is not CameraState.EXPOSING:
-            return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
+            return Band(Tone.BUSY, "● READY", f"Press {names.photo} to take the photo.", "● READY")
     return None
 
 
-def _announce_done(state: WalkState) -> Band:
+def _announce_done(state: WalkState, names: ControlNames) -> Band:
     """Return the band for a scan that needs no more views, with the one thing to do next."""
     listed = state.fruitlets
     result = state.shown.result if state.shown else None
@@ -252,12 +277,12 @@ def _announce_done(state: WalkState) -> Band:
         instruction = "Confirm the list."
         speech += ", confirm it"
     elif listed.used and is_count_due(state):
-        instruction = "Count the fruitlets by eye, and press #."
+        instruction = f"Count the fruitlets by eye, and press {names.count}."
         speech = "count it"
     else:
         is_all_done = _is_walk_over(state) and not state.route.uncounted
         headline = "✓ ALL DONE" if is_all_done else headline
-        instruction = _format_next(state)
+        instruction = _format_next(state, names)
     if not listed.used:
         return Band(tone, headline, instruction)
     outcome = "Confirmed." if listed.is_confirmed else f"{format_count(sized, 'fruitlet')} sized."
@@ -276,7 +301,7 @@ def is_count_due(state: WalkState) -> bool:
     return state.tag_id in state.route.uncounted
 
 
-def _format_next(state: WalkState) -> str:
+def _format_next(state: WalkState, names: ControlNames) -> str:
     """Say where to go from the current cluster."""
     route = state.route
     here = None if state.tag_id is None else route.find_stop(state.tag_id)
@@ -286,21 +311,22 @@ def _format_next(state: WalkState) -> str:
         tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
     if not (route.planned or _is_walk_over(state)):
-        return f"Aim at the next tag. {format_menu_hint('Next tree')} first if it is on another."
-    return build_end_band(state).sentence
+        next_tree = names.format_menu_hint("Next tree")
+        return f"Aim at the next tag. {next_tree} first if it is on another."
+    return build_end_band(state, names).sentence
 
 
-def _ask_for_new_tag(state: WalkState, cue: Cue | None) -> Band:
+def _ask_for_new_tag(state: WalkState, cue: Cue | None, names: ControlNames) -> Band:
     tree = f" of tree {state.tree}" if state.tree else ""
-    press = " and press Space" if cue is None else ""
+    press = f" and press {names.photo}" if cue is None else ""
     return Band(Tone.PLAIN, "○ NEW TAG", f"Aim at a tag{tree}{press} to add it to the route.")
 
 
-def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
+def _ask_for_view(state: WalkState, cue: Cue | None, names: ControlNames) -> Band:
     """Return the band that asks for a scan's first view, a retake or another angle."""
     listed = state.fruitlets
     shown = state.shown
-    press = " Then press Space." if cue is None else ""
+    press = f" Then press {names.photo}." if cue is None else ""
     if listed.next_step.is_move:
         step = listed.next_step
         arrow = ARROWS[listed.next_step]
@@ -323,7 +349,6 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         tone = Tone.ASK if state.space_warning else Tone.PLAIN
         name = "the tag" if state.tag_id is None else f"tag {state.tag_id}"
         sentence = f"Aim at {name} from the front."
-        press = press and " Space takes the photo."
         return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
     flaws = (*(reason.text for reason in shown.result.verdict.reasons[:1]), *state.warnings)
     sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."

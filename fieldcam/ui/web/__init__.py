@@ -1,4 +1,4 @@
-"""The viewfinder's page and server. They carry what the app publishes, and know no walk.
+"""The viewfinder's page and its server. They show the view models, and know no terminal.
 
-Read `protocol.py` first. The page itself is in `static`.
+Read `protocol.py` first, and then `presenter.py`. The page itself is in `static`.
 """

@@ -24,11 +24,11 @@ from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.base_app import REPEAT_S
 from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
-from fieldcam.ui.tui.viewfinder.presenter import CheckPresenter
 from fieldcam.ui.tui.widgets.basic import BigButton
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.views.band import Tune
 from fieldcam.ui.views.check_text import format_confirmation, is_plain_confirmation
+from fieldcam.ui.web.presenter import PagePresenter
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.messages import Done, Measured
 
@@ -245,7 +245,7 @@ def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: R
         await run_requests(driven, cluster)
         screen = driven.app.screen
         assert isinstance(screen, CheckScreen)
-        presenter = CheckPresenter(screen)
+        presenter = PagePresenter(screen)
         for label in "Confirm 4 fruitlets", "Next list", "None of these is its fruit":
             (button,) = presenter.build_update().content.main_buttons
             assert button.label == label

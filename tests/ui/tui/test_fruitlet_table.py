@@ -18,8 +18,8 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, Status
 from fieldcam.ui.demo.block import DAYS, create_block, open_visit
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.viewfinder.presenter import WalkPresenter
 from fieldcam.ui.tui.widgets.scan import FruitletTable
+from fieldcam.ui.web.presenter import PagePresenter
 
 pytestmark = pytest.mark.integration
 
@@ -62,7 +62,7 @@ def test_each_rate_is_judged_by_the_cutoff(
         assert [word for word in words if word in ("fast", "slow")] == speeds
         assert not driven.app.screen.query_one("#checked").max_scroll_x
         assert isinstance(driven.app.screen, WalkScreen)
-        page = WalkPresenter(driven.app.screen, print).build_update().content
+        page = PagePresenter(driven.app.screen).build_update().content
         assert [row.speed for row in page.rows if row.speed] == speeds
 
     target = "fieldcam.ui.tui.screens.check_screen.estimate_cutoff"

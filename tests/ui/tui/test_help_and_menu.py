@@ -66,7 +66,7 @@ def test_walk_help_has_at_most_14_keys_and_the_check_shows_the_rest(
     tmp_path: Path, keys: str
 ) -> None:
     async def script(driven: AppDriver) -> None:
-        driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        driven.app.viewfinder = Viewfinder(driven.app, tmp_path)
         await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press(*keys.split())
         screen = driven.app.screen

@@ -20,8 +20,8 @@ from fieldcam.ui.tui.dialogs.questions import FilingQuestion
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.viewfinder.presenter import WalkPresenter
 from fieldcam.ui.views.band import Tune
+from fieldcam.ui.web.presenter import PagePresenter
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import Listener
@@ -200,7 +200,7 @@ def test_phone_shows_and_answers_the_question(laptop: Laptop) -> None:
         await wait_for_question(driven)
         page = driven.app.screen
         assert isinstance(page, WalkScreen)
-        presenter = WalkPresenter(page, driven.app.action_pause)
+        presenter = PagePresenter(page)
         assert presenter.build_update().content.headline == "? DATE"
         for label in "Answer", "No":
             buttons = presenter.build_update().content.main_buttons

@@ -83,7 +83,7 @@ def test_screen_and_its_help_fit_the_window(
 
 def test_longest_footer_fits(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        driven.app.viewfinder = Viewfinder(driven.app, tmp_path)
         await driven.send(with_step(verdict(tmp_path, Status.ACCEPT), NextStep.LEFT))
         assert {"Check", "Browser", "Sync"} <= set(driven.read("KeyFooter").split())
         check_nothing_is_cut_off(driven)

@@ -13,7 +13,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Calipered, CalipersFinished, PhotoNoted
 from fieldcam.types import DetectionRef
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
-from fieldcam.ui.tui.viewfinder.presenter import CheckPresenter
+from fieldcam.ui.web.presenter import PagePresenter
 from fieldcam.ui.web.protocol import Tap
 
 pytestmark = pytest.mark.integration
@@ -112,7 +112,7 @@ def test_fruitlet_is_matched_on_the_phone(cluster: Revisited) -> None:
 
         await open_visits(driven, cluster)
         assert isinstance(driven.app.screen, CheckScreen)
-        presenter = CheckPresenter(driven.app.screen)
+        presenter = PagePresenter(driven.app.screen)
         await tap(presenter.build_update().content.rows[1].token)
         await press("Match")
         content = presenter.build_update().content

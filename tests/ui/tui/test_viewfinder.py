@@ -31,10 +31,10 @@ from fieldcam.types.state import CameraState
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.viewfinder.link_dialog import LinkDialog, QrSketch
-from fieldcam.ui.tui.viewfinder.presenter import PagePresenter, WalkPresenter, name_buttons
 from fieldcam.ui.views.band import Tune
 from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.ui.web.pairing import BrowserPairing
+from fieldcam.ui.web.presenter import PagePresenter
 from fieldcam.ui.web.protocol import PageContent, Tap
 from fieldcam.workflows.walk.messages import CorruptionFound, StorageFailed
 
@@ -56,7 +56,7 @@ class Phone:
     def __init__(self, driven: AppDriver) -> None:
         assert isinstance(driven.app.screen, WalkScreen)
         self._driven = driven
-        self.presenter = WalkPresenter(driven.app.screen, driven.app.action_pause)
+        self.presenter = PagePresenter(driven.app.screen)
 
     @property
     def content(self) -> PageContent:
@@ -272,11 +272,17 @@ def test_other_screens_take_no_taps_but_errors_still_show() -> None:
     drive(SMALL, script)
 
 
-def test_hints_name_the_buttons_of_the_page() -> None:
-    assert (
-        name_buttons("Count, and press #. Press G.")
-        == "Count, and press Count. Press G on the laptop."
-    )
+def test_hints_name_the_buttons_of_the_page_and_leave_other_text_alone() -> None:
+    cause = 'The camera "Press R" is gone.'
+
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(AIM)
+        assert "press Space" in driven.read("#sentence") and "press Photo" in phone.content.sentence
+        await driven.send(replace(AIM, camera=CameraState.LOST, camera_error=cause))
+        assert phone.content.sentence.startswith(f"{cause} Press Esc on the laptop")
+
+    drive(SMALL, script)
 
 
 def test_menu_shows_a_code_that_pairs_until_switched_off(
@@ -287,7 +293,7 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
     monkeypatch.setattr("fieldcam._util.system.list_network_addresses", lambda: networks)
 
     async def script(driven: AppDriver) -> None:
-        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path)
         await driven.send(AIM)
         with closing(viewfinder):
             await driven.press("f9", "enter")
@@ -345,7 +351,7 @@ def test_one_key_opens_the_browser_while_the_walk_goes_on(
     monkeypatch.setattr("fieldcam._util.system.open_in_browser", opened.append)
 
     async def script(driven: AppDriver) -> None:
-        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path)
         await driven.send(AIM)
         with closing(viewfinder):
             await driven.press("b")
@@ -362,7 +368,7 @@ def test_one_key_opens_the_browser_while_the_walk_goes_on(
 
 def test_walk_goes_on_whatever_fails(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path)
         await driven.send(AIM)
         with closing(viewfinder), socket.create_server((LOOPBACK, 0)) as taken:
             with pytest.raises(InputError):

@@ -71,7 +71,7 @@ async def run_app(walk: WalkHarness, pair_with: Page | None = None) -> AsyncIter
         )
 
     app = FieldcamApp(start)
-    app.viewfinder = Viewfinder(app, walk.store.folder.path, app.action_pause)
+    app.viewfinder = Viewfinder(app, walk.store.folder.path)
     if pair_with is not None:
         app.viewfinder.open(ListenAddress(LOOPBACK, 0))
     with closing(app.viewfinder):

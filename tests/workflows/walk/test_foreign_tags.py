@@ -22,8 +22,8 @@ from fieldcam.storage.journal.events import BlockCreated, RoutePlanned, TagAssig
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.questions import FilingQuestion
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
-from fieldcam.ui.tui.viewfinder.presenter import WalkPresenter
 from fieldcam.ui.views.band import Tune
+from fieldcam.ui.web.presenter import PagePresenter
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.live_walk import LiveWalk
 from fieldcam.workflows.walk.messages import Listener
@@ -224,7 +224,7 @@ def test_one_key_or_tap_chooses_the_block(
         assert page.view is not None and "North" in page.view.band.sentence
         assert driven.sound.played == [Tune.QUESTION] * 2 and not harness.captures
         if answer == "Yes":
-            presenter = WalkPresenter(page, app.action_pause)
+            presenter = PagePresenter(page)
             yes, _ = presenter.build_update().content.main_buttons
             app.call_later(presenter.handle_tap, Tap(yes.token))
         else:

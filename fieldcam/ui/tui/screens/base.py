@@ -18,7 +18,6 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.types import WalkRoute, cluster_name
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.keys import KeyCommand, list_key_commands
@@ -26,6 +25,7 @@ from fieldcam.ui.tui.dialogs.basic import PresetDialog
 from fieldcam.ui.tui.widgets.basic import WIDE_COLUMNS, KeyFooter, PlainText, TopBar
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.presets import SKIP_REASONS
+from fieldcam.ui.views.walk_text import format_skip_question, name_place
 from fieldcam.workflows.walk.interface import Walk
 
 _Found = TypeVar("_Found")
@@ -192,7 +192,8 @@ class RoutePage(Page):
         self._has_new_message = False
         self.state = state
         bar = self.query_one(TopBar)
-        place = format_place(state.route, state.tag_id) or (state.tree and f"Tree {state.tree}")
+        place = "  ".join(name_place(state.route, state.tag_id))
+        place = place or (state.tree and f"Tree {state.tree}")
         bar.show(place, state.block, state.day, state.simulated, state.free_bytes)
         bar.show_progress(state)
 
@@ -213,22 +214,15 @@ class RoutePage(Page):
         else:
             self.walk.do(command, *args, **kwargs)
 
-    def format_skip_question(self, tag_id: int) -> str:
-        """Return the question before a cluster is skipped."""
-        return (
-            f"Why are you skipping tag {tag_id}? (optional)\n"
-            f"If all its fruit fell, {self.skip_hint}"
-        )
-
     def action_skip(self) -> None:
         """Ask for a reason, and skip the cluster that is due."""
         if self.state is None or (tag_id := self.state.due_tag) is None:
             self.show_notice(Notice(f"No cluster is due. {navigation.RETAKE_TO_SKIP}", bad=True))
             return
-        asked = PresetDialog(self.format_skip_question(tag_id), SKIP_REASONS)
-        self.app.push_screen(asked, partial(self.skip_with_reason, tag_id))
+        asked = PresetDialog(format_skip_question(tag_id, self.skip_hint), SKIP_REASONS)
+        self.app.push_screen(asked, partial(self._skip_with_reason, tag_id))
 
-    def skip_with_reason(self, tag_id: int, reason: str | None) -> None:
+    def _skip_with_reason(self, tag_id: int, reason: str | None) -> None:
         """Skip a cluster, unless `reason` is None. It may be empty."""
         if reason is not None:
             self.walk.do(navigation.skip_cluster, tag_id, reason.strip())
@@ -236,12 +230,3 @@ class RoutePage(Page):
     def action_undo(self) -> None:
         """Undo the last step."""
         self.send(undo_last)
-
-
-def format_place(route: WalkRoute, tag_id: int | None) -> str:
-    """Name a cluster and its tree, or return "" for None."""
-    if tag_id is None:
-        return ""
-    stop = route.find_stop(tag_id)
-    tree = f"Tree {stop.tree}  " if stop is not None and stop.tree else ""
-    return tree + cluster_name(tag_id).capitalize()

@@ -11,28 +11,28 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.events import Key
 
-from fieldcam._util.text import format_count
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
 from fieldcam.season.queries.checks import OpenedCheck, load_check
 from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.season.queries.history import ClusterHistory, load_history
-from fieldcam.types import SizeSource
-from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.terminal.base_app import REPEAT_S
 from fieldcam.ui.terminal.keys import MENU_BINDING, bind_to_menu, find_action_key
+from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.dialogs.history import HistoryDialog
-from fieldcam.ui.tui.dialogs.walk import ask_for_count
-from fieldcam.ui.tui.screens.base import Page, format_place
+from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
+from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.ui.tui.widgets.check import MAX_BUTTONS, CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
-from fieldcam.ui.views.band import Band, Tone
+from fieldcam.ui.views.band import KEYS
 from fieldcam.ui.views.check.list_check import ListCheck
 from fieldcam.ui.views.check.view import Action, CheckView, Control
-from fieldcam.ui.views.check_text import TAP_HINT
+from fieldcam.ui.views.commands import Commands, Prompt, list_review_commands
 from fieldcam.ui.views.notices import Notice
-from fieldcam.ui.views.walk_text import build_check_band
+from fieldcam.ui.views.review import ReviewView
+from fieldcam.ui.views.walk import WalkView
+from fieldcam.ui.views.walk_text import build_covered_band, build_question_band, name_place
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
 
@@ -80,6 +80,8 @@ class CheckingPage(Page):
     def __init__(self, walk: Walk, state: WalkState | None, on_change: Callable[[], None]) -> None:
         """Create the page. `on_change` is called whenever the viewfinder must be updated."""
         super().__init__(walk, state)
+        self.view: WalkView | ReviewView | None = None
+        """What the screen shows around the check, or None before the first state."""
         self.check = ListCheck(walk)
         self.check_view: CheckView | None = None
         """What the check shows, or None if the screen shows something else."""
@@ -97,6 +99,23 @@ class CheckingPage(Page):
     def redraw(self) -> None:
         """Show the state and the check as they are now."""
         raise NotImplementedError
+
+    def list_commands(self) -> Commands:
+        """Return the screen's commands for a display without keys."""
+        raise NotImplementedError
+
+    def describe_cover(self, state: WalkState) -> Prompt | None:
+        """Return the question or the other screen that is in front of this one, if any."""
+        top = self.app.screen
+        if top is self:
+            return None
+        if isinstance(top, WalkQuestion):
+            answers = {"Yes": partial(top.dismiss, True), "No": partial(top.dismiss, False)}
+            return Prompt(build_question_band(top.question), main=answers, about=top)
+        if isinstance(top, YesNoDialog):
+            return Prompt(build_question_band(f"Answer on the laptop: {top.question}"))
+        name = f"the {top.TITLE} screen" if isinstance(top, FullScreen) else "a menu or a dialog"
+        return Prompt(build_covered_band(state, name))
 
     def request_cutoff(self, state: WalkState, day: date) -> None:
         """Compute the cutoff in the background. That of the same day stays meanwhile."""
@@ -250,6 +269,7 @@ def _describe_button(view: CheckView | None) -> Hashable:
 class CheckScreen(CheckingPage):
     """A cluster's list on any visit, and then each of the block's lists that needs a check."""
 
+    view: ReviewView | None
     TITLE = "Check"
     about = (
         "Click a gray ring to add it, a numbered one to remove, measure or match it.\n"
@@ -288,7 +308,6 @@ class CheckScreen(CheckingPage):
         self.tag_id = tag_id
         self.day = day
         self._number = number
-        self.band = Band(Tone.BUSY, "● WORKING", "Loading the list.")
         self.opened = OpenedCheck()
         self._passed: set[tuple[int | None, date | None]] = set()
         """The lists that were shown, to which Next leads again only after all others."""
@@ -340,20 +359,28 @@ class CheckScreen(CheckingPage):
         if (state := self.state) is None or not self.children:
             return
         view = self.check.build_view()
-        if self._is_loaded:
-            self.band = self._build_band(view)
+        self.view = ReviewView(state, self.scan, self.opened, self._is_loaded, self.remaining)
+        band = self.view.build_band(KEYS)
         self.show_check(view)
         panel = self.query_one(CheckPanel)
         panel.set_class(view is None, "-no-photos")
         if view is None and (shown := self.opened.shown) is not None:
             panel.display = True
             panel.show_list(shown.listed, self._name_list(), self.cutoff_mm_per_day)
-        self.query_one(BandPanel).show(self.band, "" if view is None else view.tally)
-        place = format_place(state.route, self.tag_id) or "Check"
+        if view is None:
+            self.query_one(BandPanel).show(band)
+        else:
+            self.query_one(BandPanel).show(view.choose_band(band), view.tally)
+        place = "  ".join(name_place(state.route, self.tag_id)) or "Check"
         day = self.day or state.day
         self.query_one(TopBar).show(place, state.block, day, state.simulated, state.free_bytes)
         self.refresh_bindings()
         self._report_change()
+
+    def list_commands(self) -> Commands:
+        """Return Next list, Undo and Redo."""
+        assert self.view is not None
+        return list_review_commands(self.view, self.walk, self.action_next_list)
 
     def _name_list(self) -> str:
         """Return the list's title, with its count by eye if it has or needs one."""
@@ -373,27 +400,6 @@ class CheckScreen(CheckingPage):
         """The other lists that need a check, with those that were passed over at the end."""
         others = [scan for scan in self.opened.unchecked if scan != self.scan]
         return sorted(others, key=lambda scan: scan in self._passed)
-
-    def _build_band(self, view: CheckView | None) -> Band:
-        left = "No other list needs a check."
-        if self.remaining:
-            left = f"{format_count(len(self.remaining), 'more list')} to check. Press Tab."
-        if self.tag_id is None:
-            return Band(Tone.GOOD, "✓ ALL DONE", "No list needs a check.")
-        shown = self.opened.shown
-        if view is None and shown is not None and shown.listed.source is SizeSource.CALIPERS:
-            return Band(Tone.PLAIN, "○ CALIPERS", f"This visit's sizes are by hand. {left}")
-        if view is None:
-            return Band(Tone.PLAIN, "○ NO PHOTOS", f"This visit has no usable photo. {left}")
-        listed = view.listed
-        if view.band is not None:
-            return view.band
-        if listed.needs_check:
-            return build_check_band(listed)
-        if not listed.is_confirmed:
-            return Band(Tone.GOOD, "✓ DONE", f"{TAP_HINT} {left}")
-        headline = "✓ BARE" if listed.outcome is ScanOutcome.BARE else "✓ CONFIRMED"
-        return Band(Tone.GOOD, headline, left)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer other lists only if there are any, and the rest only for a list."""

@@ -27,9 +27,11 @@ from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.scan import NO_FRAME, ScanPanel
 from fieldcam.ui.views.band import Band, Tone, Tune
+from fieldcam.ui.views.commands import Commands, list_walk_commands
 from fieldcam.ui.views.notices import LOW_BATTERY, Notice
 from fieldcam.ui.views.presets import NOTES
 from fieldcam.ui.views.walk import WalkView
+from fieldcam.ui.views.walk_text import SKIP_REMEDY
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Previewed
 from fieldcam.workflows.walk.previews import LIVE_S
@@ -45,13 +47,14 @@ NEED_A_PHOTO = ("retake", "correct_tag")
 class WalkScreen(RoutePage, CheckingPage):
     """The main screen. The walk runs by itself while it is on top, and keys only correct it."""
 
+    view: WalkView | None
     TITLE = "Walk"
     about = (
         "Aim at a tag from the front. At the tone, draw one loop around the cluster."
         "\nThen check its list on the photo, or aim at the next tag."
         "\nA check shows its other keys on its buttons."
     )
-    skip_hint = "photograph it instead."
+    skip_hint = SKIP_REMEDY
     follows_camera = True
     DATA_ACTIONS = frozenset({"shoot", "retake", "control", "undo", "redo", "next_tree"})
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -88,8 +91,6 @@ class WalkScreen(RoutePage, CheckingPage):
         """
         super().__init__(walk, None, on_change)
         self._play = play
-        self.view: WalkView | None = None
-        """What the screen shows, or None before the first state."""
         self.is_paused = False
         self._wants_preview = True
         self._unsaved = ""
@@ -278,10 +279,8 @@ class WalkScreen(RoutePage, CheckingPage):
         band = view.band
         tally = view.format_tally(has_dots=self.size.width >= 100)
         check = self.check_view
-        if check is not None and check.band is not None and band.tone is not Tone.BAD:
-            self.query_one(BandPanel).show(check.band, check.tally)
-        else:
-            self.query_one(BandPanel).show(band, tally)
+        shown = band if check is None else check.choose_band(band)
+        self.query_one(BandPanel).show(shown, check.tally if check and shown is not band else tally)
         scan_panel = self.query_one(ScanPanel)
         if scan_panel.display != (check is None):
             pictures = scan_panel.picture, self.query_one(CheckPanel).picture
@@ -306,6 +305,16 @@ class WalkScreen(RoutePage, CheckingPage):
         if action == "check" and (self.check_view or not (self.view and self.view.can_check)):
             return False
         return super().check_action(action, parameters)
+
+    def list_commands(self) -> Commands:
+        """Return the walk's commands. The app does the pausing, because the demo's differs."""
+        assert self.view is not None
+        is_checking = self.check_view is not None
+        pause = partial(self.app.call_later, self.app.run_action, "pause")
+        answer = partial(self.app.call_later, self.app.run_action, "answer_question")
+        return list_walk_commands(
+            self.view, self.walk, is_checking, self.action_check, pause, answer
+        )
 
     def list_help(self) -> list[KeyCommand]:
         """Return the commands of the help page, without those whose key the check shows."""

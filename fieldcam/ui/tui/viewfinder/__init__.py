@@ -1,4 +1,4 @@
-"""The app's side of the viewfinder: its menu, and the Walk screen as a page.
+"""The app's side of the viewfinder: its menu, its link and its heartbeat.
 
-Read `presenter.py` first. The server and the page are in `ui.web`.
+Read `control.py` first. The page, its presenter and its server are in `ui.web`.
 """

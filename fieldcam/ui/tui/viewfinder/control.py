@@ -16,18 +16,12 @@ from fieldcam._util.crash_log import log_internal_error
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, NoticeDialog
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion
-from fieldcam.ui.tui.screens.check_screen import CheckScreen
-from fieldcam.ui.tui.screens.walk_screen import WalkScreen
+from fieldcam.ui.tui.screens.check_screen import CheckingPage
 from fieldcam.ui.tui.viewfinder.link_dialog import LinkDialog
-from fieldcam.ui.tui.viewfinder.presenter import (
-    CheckPresenter,
-    PagePresenter,
-    WalkPresenter,
-    build_idle_update,
-)
-from fieldcam.ui.views.band import format_menu_hint
+from fieldcam.ui.views.band import KEYS
 from fieldcam.ui.web.addresses import DEFAULT_PORT, LOOPBACK, ListenAddress
 from fieldcam.ui.web.pairing import BrowserPairing
+from fieldcam.ui.web.presenter import PagePresenter, build_idle_update
 from fieldcam.ui.web.protocol import Tap
 
 if TYPE_CHECKING:
@@ -41,9 +35,8 @@ UNPAIR_QUESTION = "Show the walk in this computer's browser instead of on the ph
 class Viewfinder:
     """The viewfinder of an app on one data folder. It is off until `open` or its menu starts it."""
 
-    def __init__(self, app: App[None], data: Path, toggle_pause: Callable[[], object]) -> None:
+    def __init__(self, app: App[None], data: Path) -> None:
         self._app = app
-        self._toggle_pause = toggle_pause
         self._pairing = BrowserPairing(data)
         self._server: ViewfinderServer | None = None
         self._presenter: PagePresenter | None = None
@@ -116,8 +109,8 @@ class Viewfinder:
         server = self._server
         presenter = self._find_presenter()
         is_watched = server is not None and server.has_viewers
-        if presenter is not None:
-            presenter.screen.show_viewfinder(self._format_status())
+        if (screen := self._find_screen()) is not None:
+            screen.show_viewfinder(self._format_status())
         try:
             if server is not None and presenter is not None and tap is not None:
                 presenter.handle_tap(tap)
@@ -128,31 +121,31 @@ class Viewfinder:
 
     def _find_presenter(self) -> PagePresenter | None:
         """Return the presenter of the Check or Walk screen. Each has its own, with new tokens."""
+        if (screen := self._find_screen()) is None:
+            return None
+        if self._presenter is None or self._presenter.source is not screen:
+            self._presenter = PagePresenter(screen)
+        return self._presenter
+
+    def _find_screen(self) -> CheckingPage | None:
         for screen in reversed(self._app.screen_stack):
-            if not (screen.is_mounted and screen.children):
-                continue
-            if self._presenter is not None and self._presenter.screen is screen:
-                return self._presenter
-            if isinstance(screen, CheckScreen):
-                self._presenter = CheckPresenter(screen)
-                return self._presenter
-            if isinstance(screen, WalkScreen):
-                self._presenter = WalkPresenter(screen, self._toggle_pause)
-                return self._presenter
+            if isinstance(screen, CheckingPage) and screen.is_mounted and screen.children:
+                return screen
         return None
 
     def _format_status(self) -> str:
         """Say what the operator must know about the viewfinder, which is usually nothing."""
         if self._server is None:
             return ""
+        hint = KEYS.format_menu_hint("Viewfinder")
         if problem := self._server.problem:
-            return f"Viewfinder: {problem} {format_menu_hint('Viewfinder')} for a new code."
+            return f"Viewfinder: {problem} {hint} for a new code."
         if not self._pairing.is_saved:
             return "The viewfinder's pairing could not be saved. Pair it again after a restart."
         if self._pairing.was_link_reused:
-            return f"Viewfinder: The link was already used. {format_menu_hint('Viewfinder')} again."
+            return f"Viewfinder: The link was already used. {hint} again."
         if self._pairing.has_expired and not self._server.has_viewers:
-            return f"Viewfinder: The link has expired. {format_menu_hint('Viewfinder')} again."
+            return f"Viewfinder: The link has expired. {hint} again."
         if self.link and not self._server.has_viewers:
             return f"Viewfinder: {self.link}"
         return self._failure

@@ -1,7 +1,7 @@
 """A cluster's scan on screen: the picture, the range and the fruitlet list."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import groupby
 from typing import TypeVar
 
@@ -18,10 +18,8 @@ from textual.widget import Widget
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.state import Stage
-from fieldcam.season.queries.strips import format_remark
-from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
-from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
+from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.tui.widgets.basic import (
     Cell,
@@ -34,7 +32,7 @@ from fieldcam.ui.tui.widgets.basic import (
 )
 from fieldcam.ui.tui.widgets.pictures import LOADING, create_picture
 from fieldcam.ui.views.band import Band, Tone
-from fieldcam.ui.views.check_text import Speed, classify_rate
+from fieldcam.ui.views.rows import NO_SIZE, RowText, Speed, format_row
 from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, sketch_photo
 from fieldcam.ui.views.walk import WalkView
 from fieldcam.ui.views.walk_text import format_views
@@ -71,7 +69,7 @@ class FruitletTable(Table):
 
     def _show_rows(self) -> None:
         fruitlets = self._listed.fruitlets
-        rows = [_format_row(row, self._listed, self._cutoff_mm_per_day) for row in fruitlets]
+        rows = [format_row(row, self._listed, self._cutoff_mm_per_day) for row in fruitlets]
         sized = sum(row.diameter_mm is not None for row in fruitlets)
         spare_lines = self._height - len(rows) - (DIGIT_LINES - 1) * sized
         is_large = sized > 0 and spare_lines >= 0
@@ -79,9 +77,9 @@ class FruitletTable(Table):
         self.cell_size = 0, 0
         if is_large:
             has_gaps = spare_lines >= sized
-            self.fill(("<", "<", "<"), [row.enlarge(has_gaps) for row in rows])
+            self.fill(("<", "<", "<"), [_enlarge(row, has_gaps) for row in rows])
         else:
-            self.fill(("<#", "mm", "<", "mm/day", "<"), [row.list_cells() for row in rows])
+            self.fill(("<#", "mm", "<", "mm/day", "<"), [_list_cells(row) for row in rows])
         self.pick(self._picked)
 
     def pick(self, number: int | None) -> None:
@@ -91,52 +89,30 @@ class FruitletTable(Table):
         self.select(None if row is None else self._listed.fruitlets.index(row))
 
 
-@dataclass(frozen=True, slots=True)
-class _Row:
-    """The texts of one fruitlet. Those that are unknown are empty."""
-
-    number: str
-    size: str
-    sd: str
-    rate: str
-    remark: tuple[str, str]
-    """Its speed, or why it has no rate, with the style of that."""
-
-    def list_cells(self) -> list[Cell]:
-        """Return the cells of one line."""
-        _, style = self.remark
-        if not self.size:
-            return [(self.number, style), ("\N{EN DASH}", style), "", "", self.remark]
-        size = self.size, "bold"
-        return [(self.number, "bold"), size, (self.sd, "$secondary"), self.rate, self.remark]
-
-    def enlarge(self, has_gap: bool) -> list[Cell]:
-        """Return the number, any size in large digits, and the rest beside that."""
-        _, style = self.remark
-        if not self.size:
-            return [(self.number, style), ("\N{EN DASH}".rjust(DIGIT_CELLS), style), self.remark]
-        digits: list[Line] = [(line, "bold") for line in _draw_digits(self.size)]
-        rate = self.rate and f"{self.rate} mm/day"
-        details: list[Line] = [(f"mm {self.sd}", "$secondary"), self.remark, (rate, style)]
-        return [["", (self.number, "bold")], [*digits, ""] if has_gap else digits, details]
+def _style_remark(row: RowText) -> tuple[str, str]:
+    """Return a fruitlet's speed, or why it has no rate, with the style of that."""
+    if row.speed is not None:
+        return SPEEDS[row.speed]
+    return row.remark, "$warning" if row.needs_attention else "$secondary"
 
 
-def _format_row(row: ListedFruitlet, listed: FruitletList, cutoff_mm_per_day: float | None) -> _Row:
-    needs_attention = row.is_uncertain or not row.is_settled
-    remark = format_remark(row, listed), "$warning" if needs_attention else "$secondary"
-    if (speed := classify_rate(row, cutoff_mm_per_day)) is not None:
-        remark = SPEEDS[speed]
-    elif not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
-        remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}", "$secondary"
-    if row.diameter_mm is None:
-        return _Row(str(row.number), "", "", "", remark)
-    sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
-    if listed.source is SizeSource.CALIPERS:
-        sd = "hand"
-    elif row.is_circled:
-        sd = "circle"
-    rate = "" if row.rate_mm_per_day is None else f"{row.rate_mm_per_day:+.2f}"
-    return _Row(str(row.number), f"{row.diameter_mm:.1f}", sd, rate, remark)
+def _list_cells(row: RowText) -> list[Cell]:
+    """Return the cells of one line."""
+    remark = _, style = _style_remark(row)
+    if not row.size:
+        return [(str(row.number), style), (NO_SIZE, style), "", "", remark]
+    return [(str(row.number), "bold"), (row.size, "bold"), (row.sd, "$secondary"), row.rate, remark]
+
+
+def _enlarge(row: RowText, has_gap: bool) -> list[Cell]:
+    """Return the number, any size in large digits, and the rest beside that."""
+    remark = _, style = _style_remark(row)
+    if not row.size:
+        return [(str(row.number), style), (NO_SIZE.rjust(DIGIT_CELLS), style), remark]
+    digits: list[Line] = [(line, "bold") for line in _draw_digits(row.size)]
+    rate = row.rate and f"{row.rate} mm/day"
+    details: list[Line] = [(f"mm {row.sd}", "$secondary"), remark, (rate, style)]
+    return [["", (str(row.number), "bold")], [*digits, ""] if has_gap else digits, details]
 
 
 def _draw_digits(number: str) -> list[str]:

@@ -7,7 +7,7 @@ from enum import StrEnum
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.types import Ellipse
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
-from fieldcam.ui.views.band import Band
+from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.sketch import PhotoSketch
 
 SendCommand = Callable[..., None]
@@ -84,6 +84,10 @@ class CheckView:
     rare: tuple[Action, ...] = ()
     steps: tuple[Action, ...] = ()
     """Two actions that can be repeated and store nothing: other views, or the circle's size."""
+
+    def choose_band(self, band: Band) -> Band:
+        """Return the band of the open step, or else the screen's, whose errors come first."""
+        return band if self.band is None or band.tone is Tone.BAD else self.band
 
     def list_buttons(self, limit: int) -> list[Action]:
         """Return the actions that get one of a terminal's buttons. The others have only a key."""

@@ -1,0 +1,130 @@
+"""The commands that a walk or a check offers besides the list's own, and their questions."""
+
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+
+from fieldcam.season.commands import captures, counts, navigation
+from fieldcam.season.commands.subject import run_if_current
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_skip_or_edit
+from fieldcam.ui.views import walk_text as text
+from fieldcam.ui.views.band import Band
+from fieldcam.ui.views.presets import SKIP_REASONS
+from fieldcam.ui.views.review import ReviewView
+from fieldcam.ui.views.walk import WalkView
+from fieldcam.workflows.walk.interface import Walk
+
+MIN_COUNT_CHOICES = 12
+Run = Callable[[], object]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Prompt:
+    """A question, with what each answer does by its label."""
+
+    band: Band
+    choices: Mapping[str, "Run | Prompt"] = field(default_factory=dict)
+    main: Mapping[str, "Run | Prompt"] = field(default_factory=dict)
+    """The answers that get the large buttons."""
+    about: Hashable = None
+    """What tells it from another question, if it is built anew for each update."""
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """Something that the operator can do, at once or after a question."""
+
+    label: str
+    effect: Run | Prompt | None
+    """None if it is not possible now, but keeps its place among the others."""
+    about: Hashable
+    """A value that changes when the same label would mean something else."""
+
+
+@dataclass(frozen=True, slots=True)
+class Commands:
+    """A screen's commands, by how often they are needed."""
+
+    main: tuple[Command, ...] = ()
+    others: tuple[Command, ...] = ()
+    rare: tuple[Command, ...] = ()
+
+
+def build_retake(view: WalkView, walk: Walk) -> Run | Prompt:
+    """Return what Retake does, which is to ask first if the scan is finished."""
+    retake = partial(walk.do, run_if_current, view.subject, captures.retake)
+    if not view.state.scan_state.is_known:
+        return retake
+    band = text.build_question_band("Discard this loop, and take it again?")
+    return Prompt(band, {"Discard": retake})
+
+
+def list_walk_commands(
+    view: WalkView, walk: Walk, is_checking: bool, open_check: Run, toggle_pause: Run, answer: Run
+) -> Commands:
+    """Return the commands of a walk. `is_checking` says whether its check is shown."""
+    state = view.state
+    pause = "Resume" if view.is_paused else "Pause"
+    effects: dict[str, Run | Prompt] = {"Photo": walk.shoot, pause: toggle_pause}
+    if state.question is not None:
+        effects["Answer"] = answer
+    if view.can_check and not is_checking:
+        effects["Check"] = open_check
+    if state.shown is not None and not state.fruitlets.is_confirmed:
+        effects["Retake"] = build_retake(view, walk)
+    if state.due_tag is not None:
+        effects["Skip"] = _ask_to_skip(walk, state.due_tag)
+    can_undo = state.tag_id is not None or state.route.skipped > 0
+    if can_undo and not state.fruitlets.is_confirmed:
+        effects["Undo"] = partial(walk.do, undo_skip_or_edit, state.tag_id)
+    if state.tag_id is not None:
+        effects["Count"] = _ask_for_count(view, walk, state.tag_id)
+        if not state.fruitlets.is_confirmed:
+            effects["Redo"] = partial(walk.do, redo, state.tag_id)
+    # Any new entry may change what Undo means.
+    about = {"Photo": state.tag_id, "Undo": (view.subject, state.season)}
+
+    def take(*labels: str) -> tuple[Command, ...]:
+        return tuple(
+            Command(label, effects.pop(label, None), about.get(label, view.subject))
+            for label in labels
+        )
+
+    if not is_checking:
+        first = "Check" if view.can_check else "Photo"
+        main = take(first, pause) if state.question is None else take("Answer")
+        return Commands(main, take("Retake", "Undo"), take(*effects))
+    frequent = ["Resume", "Retake", "Undo"]
+    if text.is_count_due(state):
+        frequent.append("Count")
+    return Commands((), take(*(label for label in frequent if label in effects)), take(*effects))
+
+
+def list_review_commands(view: ReviewView, walk: Walk, next_list: Run) -> Commands:
+    """Return the commands of a check away from the tree."""
+    go_on = Command("Next list", next_list if view.remaining else None, view.subject)
+    photos = view.opened.photos
+    if photos is None or photos.shown.listed.is_confirmed:
+        return Commands(main=(go_on,))
+    tag_id = photos.shown.tag_id
+    undo = Command("Undo", partial(walk.do, undo_in_cluster, tag_id), view.state.season)
+    again = Command("Redo", partial(walk.do, redo, tag_id), view.subject)
+    return Commands(others=(go_on, undo), rare=(again,))
+
+
+def _ask_to_skip(walk: Walk, tag_id: int) -> Prompt:
+    skip = partial(walk.do, navigation.skip_cluster, tag_id)
+    band = text.build_question_band(text.format_skip_question(tag_id))
+    reasons = {reason: partial(skip, reason) for reason in SKIP_REASONS}
+    return Prompt(band, reasons, {"Skip": partial(skip, "")})
+
+
+def _ask_for_count(view: WalkView, walk: Walk, tag_id: int) -> Prompt:
+    day = view.state.day
+
+    def enter(count: int) -> None:
+        walk.do(run_if_current, view.subject, counts.enter_count, tag_id, day, count)
+
+    numbers = range(max(MIN_COUNT_CHOICES, 2 * view.state.fruitlets.on_tree))
+    band = text.build_question_band(text.format_count_question(tag_id, day))
+    return Prompt(band, {str(number): partial(enter, number) for number in numbers})
