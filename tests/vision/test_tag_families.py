@@ -4,6 +4,7 @@ import ctypes
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 
 import cv2
 import numpy as np
@@ -42,10 +43,11 @@ def test_an_apriltag_of_another_family_is_named() -> None:
 
 def draw_apriltag(family: str) -> ImageU8:
     """Draw a tag with the library itself, because OpenCV lacks the newer families."""
-    library = apriltags.Detector().libc
-    library.apriltag_to_image.restype = ctypes.POINTER(apriltags._ImageU8)  # noqa: SLF001
+    binding: Any = apriltags
+    library = binding.Detector().libc
+    library.apriltag_to_image.restype = ctypes.POINTER(binding._ImageU8)  # noqa: SLF001
     drawn = library.apriltag_to_image(getattr(library, f"{family}_create")(), 5)
-    cells = apriltags._image_u8_get_array(drawn)[:, : drawn.contents.width]  # noqa: SLF001
+    cells = binding._image_u8_get_array(drawn)[:, : drawn.contents.width]  # noqa: SLF001
     return np.pad(cells.repeat(16, axis=0).repeat(16, axis=1), 100, constant_values=200)
 
 
