@@ -13,9 +13,10 @@ from fieldcam.types import EntryId
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog, YesNoDialog
 from fieldcam.ui.views.notices import Notice
+from fieldcam.ui.views.walk_text import format_count_question
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import ApprovalRequested
-from fieldcam.workflows.walk.setup import WalkSetup, format_day
+from fieldcam.workflows.walk.setup import WalkSetup
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
 """A tag, its capture and the capture's stage."""
@@ -25,11 +26,6 @@ CORRECTION_HINT = "You can correct visit dates in Setup."
 
 class WalkQuestion(YesNoDialog):
     """A question that does not stop the walk. A remote's button or the next tag cancels it."""
-
-
-def format_count_question(tag_id: int, day: date) -> str:
-    """Ask for a count by eye."""
-    return f"Count every fruitlet of tag {tag_id} on {format_day(day)}, however small."
 
 
 def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
