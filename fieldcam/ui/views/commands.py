@@ -51,12 +51,22 @@ class Commands:
 
 
 def build_retake(view: WalkView, walk: Walk) -> Run | Prompt:
-    """Return what Retake does, which is to ask first if the scan is finished."""
+    """Return what Retake does, which is to ask first if that would discard finished work."""
     retake = partial(walk.do, run_if_current, view.subject, captures.retake)
-    if not view.state.scan_state.is_known:
+    state = view.state
+    if state.shown is None or state.tag_id is None or state.fruitlets.is_confirmed:
         return retake
-    band = text.build_question_band("Discard this loop, and take it again?")
-    return Prompt(band, {"Discard": retake})
+    last = state.shown.capture
+    loop = state.season.get_scan(state.tag_id, state.day).list_pass(last)
+    if all(photo.is_discarded for photo in (last, *loop)):
+        return retake  # The command itself asks about the photos before those.
+    is_loop = last.taken.pass_id is not None
+    is_circling = view.cue is not None and view.cue.guide.is_during_pass
+    has_ended = is_loop and not (is_circling or state.fruitlets.is_interrupted)
+    if not (has_ended or state.scan_state.is_known):
+        return retake
+    question = f"Discard this {'loop' if is_loop else 'photo'}, and take it again?"
+    return Prompt(text.build_question_band(question), {"Discard": retake})
 
 
 def list_walk_commands(

@@ -82,21 +82,16 @@ class _Registry(Generic[_Value]):
     def __init__(self) -> None:
         self.values: dict[str, _Value] = {}
         self._names: dict[Hashable, str] = {}
-        self._previous: dict[Hashable, tuple[str, _Value]] = {}
+        self._previous: dict[Hashable, str] = {}
 
     def begin_update(self) -> None:
-        self._previous = {
-            key: (name, self.values[name])
-            for key, name in self._names.items()
-            if name in self.values
-        }
+        self._previous = {key: name for key, name in self._names.items() if name in self.values}
         self._names = {}
         self.values = {}
 
     def add(self, key: Hashable, value: _Value) -> str:
-        """Return the name for a key. A key of the previous update keeps its name and its value."""
-        name, value = self._previous.get(key) or (secrets.token_hex(6), value)
-        self._names[key] = name
+        """Return the name for a key. A key of the previous update keeps its name."""
+        name = self._names[key] = self._previous.get(key) or secrets.token_hex(6)
         self.values[name] = value
         return name
 
@@ -142,6 +137,8 @@ class PagePresenter:
         self.source = source
         self._handlers = _Registry[_Handler]()
         self._pictures = _Registry[Renderer]()
+        self._drawn: dict[str, Renderer] = {}
+        """The pictures of the previous update."""
         self._prompt: Prompt | None = None
         """The question that a tap opened. Unlike a dialog, it does not stop the walk."""
         self._subject: Hashable = None
@@ -169,6 +166,7 @@ class PagePresenter:
     def build_update(self) -> PageUpdate:
         """Return what the page should show now, and withdraw all tokens that it lacks."""
         self._handlers.begin_update()
+        self._drawn = self._pictures.values
         self._pictures.begin_update()
         if (view := self.source.view) is None:
             return build_idle_update()
@@ -188,8 +186,7 @@ class PagePresenter:
         elif isinstance(view, WalkView):
             content = self._show_walk(view, band)
             if view.live is not None:
-                name = self._pictures.add(view.live.key, _SketchRenderer(view.live, FRAME_PX))
-                frame = self._pictures.values[name]
+                _, frame = self._add_picture(view.live, FRAME_PX)
         else:
             main = self._offer_all(self.source.list_commands().main)
             content = replace(_show_band(band), main_buttons=main)
@@ -294,13 +291,20 @@ class PagePresenter:
         more = Command("More", Prompt(MORE_BAND, menu), (self._subject, *menu))
         return self._offer_all([*frequent, more])
 
+    def _add_picture(
+        self, sketch: PhotoSketch | LiveSketch, side_px: int
+    ) -> tuple[str, _SketchRenderer]:
+        """Return a picture's name and its renderer, which stays because it locates the taps."""
+        name = self._pictures.add((sketch.key, side_px), _SketchRenderer(sketch, side_px))
+        renderer = self._pictures.values[name] = self._drawn.get(name, self._pictures.values[name])
+        assert isinstance(renderer, _SketchRenderer)
+        return name, renderer
+
     def _offer_photo(
         self, sketch: PhotoSketch, on_tap: Callable[[Point], None] | None = None
     ) -> PagePicture:
         """Return a photo, whose tapped pixel goes to `on_tap`."""
-        name = self._pictures.add(sketch.key, _SketchRenderer(sketch, PHOTO_PX))
-        renderer = self._pictures.values[name]
-        assert isinstance(renderer, _SketchRenderer)
+        name, renderer = self._add_picture(sketch, PHOTO_PX)
 
         def tap_photo(tap: Tap) -> None:
             if on_tap and tap.at is not None and (point_px := renderer.locate(tap.at)) is not None:
@@ -370,7 +374,7 @@ class PagePresenter:
         for day, visit in (strip.day_before, pair.before), (strip.day, pair.now):
             if day is not None:
                 render = partial(draw_close_up, strip, visit, CLOSE_UP_PX)
-                # The renderer keeps the strip alive, so no other strip can get its ID.
+                # The previous update keeps its strip alive, so no other strip can get that ID.
                 name = self._pictures.add((id(strip), number, day), render)
                 pictures.append(PagePicture(name, format_day(day)))
         return tuple(pictures)

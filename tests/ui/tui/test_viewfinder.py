@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 from support.factories.clusters import later, ring
 from support.factories.states import AIM, CAPTURE, live_frame, shown_with, verdict, with_season
+from support.page import Phone
 from support.requests import SHOOT, apply, by_number, do
 from support.screens import SMALL, AppDriver, drive, until
 from support.viewfinder import pair_client, wait_until
@@ -28,14 +29,13 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.state import CameraState
-from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.viewfinder.link_dialog import LinkDialog, QrSketch
 from fieldcam.ui.views.band import Tune
 from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.ui.web.pairing import BrowserPairing
 from fieldcam.ui.web.presenter import PagePresenter
-from fieldcam.ui.web.protocol import PageContent, Tap
+from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.messages import CorruptionFound, StorageFailed
 
 pytestmark = pytest.mark.integration
@@ -48,34 +48,6 @@ TAPS = {
     ("More", "Skip", "Wasps"): do(skip_cluster, 12, "Wasps"),
     ("row 2", "Remove"): do(remove, 2),
 }
-
-
-class Phone:
-    """The page of a driven app, without the network."""
-
-    def __init__(self, driven: AppDriver) -> None:
-        assert isinstance(driven.app.screen, WalkScreen)
-        self._driven = driven
-        self.presenter = PagePresenter(driven.app.screen)
-
-    @property
-    def content(self) -> PageContent:
-        return self.presenter.build_update().content
-
-    @property
-    def tokens(self) -> dict[str, str]:
-        content = self.content
-        buttons = *content.main_buttons, *content.other_buttons, *content.choices
-        rows = {f"row {row.number}": row.token for row in content.rows}
-        return rows | {button.label: button.token for button in buttons}
-
-    async def tap(self, *labels: str) -> None:
-        for label in labels:
-            await self.send(Tap(self.tokens[label]))
-
-    async def send(self, tap: Tap) -> None:
-        self._driven.app.call_later(self.presenter.handle_tap, tap)
-        await self._driven.settle()
 
 
 def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:

@@ -12,6 +12,7 @@ from textual.timer import Timer
 
 from fieldcam.season.commands import captures, navigation
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
+from fieldcam.season.commands.subject import CommandSubject
 from fieldcam.season.commands.undo import redo
 from fieldcam.season.queries.checks import ListPhotos, load_list_photos
 from fieldcam.season.queries.history import load_last_photo
@@ -27,7 +28,7 @@ from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText
 from fieldcam.ui.tui.widgets.check import CheckPanel
 from fieldcam.ui.tui.widgets.scan import NO_FRAME, ScanPanel
 from fieldcam.ui.views.band import Band, Tone, Tune
-from fieldcam.ui.views.commands import Commands, list_walk_commands
+from fieldcam.ui.views.commands import Commands, Prompt, build_retake, list_walk_commands
 from fieldcam.ui.views.notices import LOW_BATTERY, Notice
 from fieldcam.ui.views.presets import NOTES
 from fieldcam.ui.views.walk import WalkView
@@ -109,6 +110,7 @@ class WalkScreen(RoutePage, CheckingPage):
         """What the last request for those photos depended on."""
         self._wants_check: bool | None = None
         """Whether the operator has opened this list's check or put it away, if either."""
+        self._retake_question: WalkQuestion | None = None
         self._heard: object = None
         self._expiry_s = math.inf
         self._offered: object = None
@@ -180,6 +182,10 @@ class WalkScreen(RoutePage, CheckingPage):
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is None or _get_progress(self.state) != _get_progress(state):
             self._wants_check = None
+        has_moved = self.view is None or self.view.subject != CommandSubject.from_state(state)
+        if has_moved and self._retake_question is not None:
+            self._retake_question.dismiss(None)
+            self._retake_question = None
         super().show(state)
         if state.camera is CameraState.LOST:
             self._frame = None  # An old frame must not appear to be live.
@@ -357,8 +363,16 @@ class WalkScreen(RoutePage, CheckingPage):
             self.show_notice(Notice("Photograph a cluster first.", bad=True))
 
     def action_retake(self) -> None:
-        """Discard the last pass, or the last single photo."""
-        self.send(captures.retake)
+        """Discard the last pass or the last single photo, after any question about that."""
+        assert self.view is not None  # The key is offered only with a photo.
+        effect = build_retake(self.view, self.walk)
+        if not isinstance(effect, Prompt):
+            effect()
+            return
+        (discard,) = effect.choices.values()
+        assert callable(discard)
+        self._retake_question = WalkQuestion(effect.band.sentence)
+        self.app.push_screen(self._retake_question, lambda yes: discard() if yes else None)
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""
