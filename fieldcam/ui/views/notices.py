@@ -24,6 +24,8 @@ class Notice:
     """Whether the band says the same, so that it needs no line of its own."""
     speech: str = ""
     """What is said after the tune."""
+    is_reply: bool = False
+    """Whether it says what a command did, which the next photo makes out of date."""
 
 
 LOW_BATTERY = Notice(
@@ -35,7 +37,7 @@ def to_notice(event: messages.Message) -> Notice | None:
     """Return the notice for an event, or None if it only changes the display."""
     match event:
         case messages.Done(text):
-            return Notice(text)
+            return Notice(text, is_reply=True)
         case messages.Refused(text):
             return Notice(text, bad=True)
         case messages.CorruptionFound(text):

@@ -83,3 +83,15 @@ def test_question_closes_when_the_walk_goes_on(tmp_path: Path) -> None:
         assert scene.driven.title == "Walk" and scene.photos
 
     play(tmp_path, script)
+
+
+def test_reply_to_a_command_goes_with_the_next_photo(tmp_path: Path) -> None:
+    async def script(scene: Scene) -> None:
+        await scene.circle()
+        await scene.phone.tap("Retake", "Discard")
+        await scene.update()
+        assert "Discarded" in scene.phone.content.message
+        await scene.circle()
+        assert scene.photos and not scene.phone.content.message + scene.driven.read("#message")
+
+    play(tmp_path, script)

@@ -221,6 +221,8 @@ class WalkScreen(RoutePage, CheckingPage):
             super().show_notice(notice)
             expires = notice.bad and notice is not LOW_BATTERY
             self._expiry_s = monotonic() + PROBLEM_S if expires else math.inf
+        elif notice.tune is Tune.PHOTO and self.notice.is_reply:
+            super().show_notice(Notice(""))
         if self._unsaved != unsaved:
             self.redraw()
         else:
