@@ -171,6 +171,15 @@ def test_touches_on_the_foliage_measure_and_store_nothing(made: StoredWalk) -> N
     assert made.season.entries == entries
 
 
+def test_first_tap_for_a_selected_missing_fruitlet_points_at_it(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    check = open_check(scan(made, 4, later(ring(without=2))))
+    (missing,) = check.listed.missing
+    check.select(missing.number)
+    point_px = outline_in(check, later(ring())[2]).center_px
+    assert check.tap(point_px).sketch.marks.crosshair_px == point_px
+
+
 def test_wild_outline_of_an_unsized_fruit_takes_no_tap_beside_it() -> None:
     wild = replace(made_fruitlet(0, (100.0, 100.0), None), outline=Ellipse((130, 100), 200, 90, 0))
     assert find_tapped([wild], (160.0, 100.0)) is None

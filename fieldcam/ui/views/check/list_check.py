@@ -80,10 +80,10 @@ class ListCheck:
             self._send(checks.include, self._browser.shown, target)
         elif target is not None:
             self.select(target)
-        elif step is not None:
-            self._step = None
-        else:
+        elif step is None or self._is_sought(step):
             self._point_at(point_px)
+        else:
+            self._step = None
 
     def tap_earlier(self, point_px: PointPx) -> None:
         """Act on a tap at a pixel of the earlier visit's photo."""
@@ -133,6 +133,11 @@ class ListCheck:
             self._step.on_measured(measured)
 
     # The steps.
+
+    def _is_sought(self, step: _Step) -> bool:
+        """Return whether a step is about a fruitlet that has no ring in any photo."""
+        row = self._browser.listed.find(step) if isinstance(step, int) else None
+        return step is _Question.WHICH_HIDDEN or (row is not None and not row.refs)
 
     def _select_next(self, by: int) -> None:
         listed = self._browser.listed
