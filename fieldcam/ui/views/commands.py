@@ -7,6 +7,7 @@ from functools import partial
 from fieldcam.season.commands import captures, counts, navigation
 from fieldcam.season.commands.subject import run_if_current
 from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_skip_or_edit
+from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import Band
 from fieldcam.ui.views.presets import SKIP_REASONS
@@ -84,8 +85,7 @@ def list_walk_commands(
         effects["Retake"] = build_retake(view, walk)
     if state.due_tag is not None:
         effects["Skip"] = _ask_to_skip(walk, state.due_tag)
-    can_undo = state.tag_id is not None or state.route.skipped > 0
-    if can_undo and not state.fruitlets.is_confirmed:
+    if state.tag_id is not None or state.route.skipped > 0:
         effects["Undo"] = partial(walk.do, undo_skip_or_edit, state.tag_id)
     if state.tag_id is not None:
         effects["Count"] = _ask_for_count(view, walk, state.tag_id)
@@ -100,11 +100,12 @@ def list_walk_commands(
             for label in labels
         )
 
+    undo = ["Undo"] if _is_undo_frequent(state.fruitlets) else []
     if not is_checking:
         first = "Check" if view.can_check else "Photo"
         main = take(first, pause) if state.question is None else take("Answer")
-        return Commands(main, take("Retake", "Undo"), take(*effects))
-    frequent = ["Resume", "Retake", "Undo"]
+        return Commands(main, take("Retake", *undo), take(*effects))
+    frequent = ["Answer", "Resume", "Retake", *undo]
     if text.is_count_due(state):
         frequent.append("Count")
     return Commands((), take(*(label for label in frequent if label in effects)), take(*effects))
@@ -114,12 +115,21 @@ def list_review_commands(view: ReviewView, walk: Walk, next_list: Run) -> Comman
     """Return the commands of a check away from the tree."""
     go_on = Command("Next list", next_list if view.remaining else None, view.subject)
     photos = view.opened.photos
-    if photos is None or photos.shown.listed.is_confirmed:
+    if photos is None:
         return Commands(main=(go_on,))
     tag_id = photos.shown.tag_id
     undo = Command("Undo", partial(walk.do, undo_in_cluster, tag_id), view.state.season)
+    if photos.shown.listed.is_confirmed:
+        if _is_undo_frequent(photos.shown.listed):
+            return Commands((go_on,), others=(undo,))
+        return Commands((go_on,), rare=(undo,))
     again = Command("Redo", partial(walk.do, redo, tag_id), view.subject)
     return Commands(others=(go_on, undo), rare=(again,))
+
+
+def _is_undo_frequent(listed: FruitletList) -> bool:
+    """Return whether Undo needs a button, on which a stray touch could end a confirmation."""
+    return not listed.is_confirmed or listed.outcome is ScanOutcome.BARE
 
 
 def _ask_to_skip(walk: Walk, tag_id: int) -> Prompt:

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 from support.factories.clusters import Sphere, later, ring, zigzag
 from support.factories.states import live_frame
+from support.page import Phone
 from support.requests import SHOOT, apply
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
@@ -269,3 +270,23 @@ def test_click_hits_its_ring_after_the_font_has_changed(incomplete: Revisited) -
         assert driven.read("#headline") == "? NUMBER 2"
 
     drive(LARGE, script, Appearance(ImageStyle.SIXEL))
+
+
+@pytest.mark.parametrize("keys", ["", "o c"], ids=["walk", "check"])
+@pytest.mark.parametrize("is_bare", [True, False])
+def test_phone_can_undo_a_confirmation(cluster: Revisited, keys: str, is_bare: bool) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(cluster))
+        await driven.press(*keys.split())
+        phone = Phone(driven)
+        await phone.tap(
+            *(["More", "It is bare", "It is bare"] if is_bare else ["Confirm 6 fruitlets"])
+        )
+        await run_requests(driven, cluster)
+        assert cluster.state.fruitlets.is_confirmed
+        await phone.tap(*(["Undo"] if is_bare else ["More", "Undo"]))
+        await run_requests(driven, cluster)
+
+    cluster.photograph(cluster.visit, later(ring()), TURNED)
+    drive(SMALL, script)
+    assert not cluster.state.fruitlets.is_confirmed and cluster.state.fruitlets.present == 6
