@@ -288,7 +288,7 @@ class PagePresenter:
     ) -> tuple[PageButton, ...]:
         """Return a button for each frequent command, and one that leads to the rest."""
         menu = {command.label: command.effect for command in rare if command.effect}
-        more = Command("More", Prompt(MORE_BAND, menu), (self._subject, *menu))
+        more = Command("More", Prompt(MORE_BAND, menu) if menu else None, (self._subject, *menu))
         return self._offer_all([*frequent, more])
 
     def _add_picture(

@@ -232,6 +232,14 @@ def test_discarded_photo_is_not_offered_and_a_prompt_hides_no_error(tmp_path: Pa
     drive(SMALL, script)
 
 
+def test_more_is_off_without_a_command() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(AIM, tag_id=None, next_tag=None))
+        assert Phone(driven).tokens["More"] == ""
+
+    drive(SMALL, script)
+
+
 def test_other_screens_take_no_taps_but_errors_still_show() -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
