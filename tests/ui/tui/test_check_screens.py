@@ -169,11 +169,19 @@ def test_enter_confirms_only_a_plain_list(
     assert cluster.state.fruitlets.is_changed
 
 
-def test_keys_that_confirm_never_join_unlike_clusters(cluster: Revisited) -> None:
+@pytest.mark.parametrize("keys", ["", "o c"], ids=["walk", "check"])
+def test_habit_never_joins_unlike_clusters(cluster: Revisited, keys: str) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(cluster))
+        await driven.press(*keys.split())
         await driven.press("enter", "y")
         assert not driven.walk.asked
+        page = Phone(driven).content
+        assert all(button.label.endswith("is wrong") for button in page.main_buttons)
+        assert page.other_buttons[-1].label == "Same cluster"
+        await driven.press("question_mark")
+        assert "= Same cluster or fruit, or match" in driven.read(".box")
+        await driven.press("escape")
         await driven.press("equals_sign")
         await run_requests(driven, cluster)
 

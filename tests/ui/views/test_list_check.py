@@ -384,7 +384,7 @@ def test_both_pictures_come_before_any_confirmation(made: StoredWalk, is_same: b
     view = check.view
     answer = view.find_action(Control.MATCH)
     assert answer and answer.label == "Same cluster" and not answer.takes_enter
-    assert view.find_action(Control.CONFIRM) is None and view.main[0] is not answer
+    assert view.find_action(Control.CONFIRM) is None and answer not in view.main
     assert view.earlier is not None and check.listed.needs_check
     assert not (list_rates(check.listed) or check.listed.count(Presence.FALLEN))
     assert check.listed.may_be_bare

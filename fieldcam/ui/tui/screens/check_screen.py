@@ -43,7 +43,7 @@ CHECK_KEYS = {
     Control.HIDDEN: ("h", "Hidden", "One is hidden"),
     Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),
     Control.MEASURE: ("z", "Measure", "Measure a fruit"),
-    Control.MATCH: ("equals_sign", "Match", "Match it with the last visit"),
+    Control.MATCH: ("equals_sign", "Match", "Same cluster or fruit, or match"),
     Control.BARE: ("f", "Fallen", "The cluster is bare"),
     Control.REOPEN: ("l", "Reopen", "Reopen the list"),
     Control.CLOSE_UPS: ("i", "Close-ups", "Close-ups of both visits"),
@@ -155,8 +155,9 @@ class CheckingPage(Page):
         return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
 
     def list_shown_actions(self) -> set[str]:
-        """Return the actions whose keys the check shows on its buttons or beside its photo."""
+        """Return the actions whose keys the check shows, and that need no further explanation."""
         buttons = self.check_view.list_buttons(MAX_BUTTONS) if self.check_view else ()
+        buttons = [button for button in buttons if button.control is not Control.MATCH]
         controls = (f"control('{button.control}')" for button in buttons)
         return {"confirm", *controls, *(binding.action for binding in ARROW_BINDINGS)}
 
@@ -218,7 +219,8 @@ class CheckingPage(Page):
         """Run an action, unless its key has bounced. It would then answer the next question too."""
         view = self.check_view
         is_early = monotonic() < self._button_changed_s + SETTLE_S
-        if view is not None and action in view.main and is_early and not self.check.is_busy:
+        is_final = view is not None and action in view.main and not self.check.is_busy
+        if is_early and (is_final or action.needs_look):
             self.show_notice(Notice("The button had just changed. Read it, and press again."))
             return
         last, at_s = self._last_press

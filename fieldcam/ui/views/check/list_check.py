@@ -258,16 +258,22 @@ class ListCheck:
         same = partial(self._send, checks.mark_same_cluster, shown)
         wrong = partial(self._send, checks.mark_other_cluster, shown)
         is_after_bare = listed.ambiguity is Ambiguity.AFTER_BARE
-        answers = [
-            Action(Control.DENY, text.format_wrong(shown.day), partial(wrong, shown.day)),
-            Action(Control.BARE, "It is bare", partial(self._send, checks.call_bare, shown)),
-        ]
-        if (day := listed.compared_with) is not None and not is_after_bare:
-            answers.append(Action(Control.EARLIER, text.format_wrong(day), partial(wrong, day)))
-        # This answer makes rates, so it has neither the key nor the place that confirms by habit.
-        answers.append(Action(Control.MATCH, "Not bare" if is_after_bare else "Same cluster", same))
+        days = [shown.day]
+        if listed.compared_with is not None and not is_after_bare:
+            days.append(listed.compared_with)
+        # The large buttons, which are pressed by habit, only leave a list out.
+        main = tuple(
+            Action(control, text.format_wrong(day), partial(wrong, day))
+            for control, day in zip((Control.DENY, Control.EARLIER), days, strict=False)
+        )
+        bare = partial(self._send, checks.call_bare, shown)
+        label = "Not bare" if is_after_bare else "Same cluster"
+        others = (
+            Action(Control.BARE, "It is bare", bare, needs_look=True),
+            Action(Control.MATCH, label, same, needs_look=True),
+        )
         band = Band(Tone.ASK, "? SAME CLUSTER", text.format_reason(listed))
-        return replace(self._browser.compare(view), band=band, main=tuple(answers))
+        return replace(self._browser.compare(view), band=band, main=main, others=others)
 
     def _show_question(self, view: CheckView, question: _Question) -> CheckView:
         assert self.photos is not None

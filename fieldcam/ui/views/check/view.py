@@ -44,6 +44,8 @@ class Action:
     run: Callable[[], object]
     takes_enter: bool = False
     """Whether Enter runs it too. Remotes and calipers send Enter, so few actions may."""
+    needs_look: bool = False
+    """Whether it states what the pictures show, so that they must have been there for a moment."""
 
 
 @dataclass(frozen=True, slots=True)
