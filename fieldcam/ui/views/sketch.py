@@ -44,7 +44,7 @@ LIVE_FIELD_MM = 125.0, 210.0
 MAX_MM_PER_PIXEL = 1.9
 """A fruitlet needs about five pixels to be recognized, so a small picture shows less."""
 COARSE_PX = 200
-"""A picture with a shorter width is cropped to its rings."""
+"""A picture with a shorter width is cropped to its rings and their stalks."""
 CLOSE_MARGIN, CLOSE_FIELD_MM = 1.3, 45.0
 """The size of that crop relative to the rings' extent, and its least height."""
 Window = tuple[Point, float]
@@ -150,7 +150,8 @@ class PhotoSketch:
         if not self.is_in_doubt:
             rings = [ring for ring in rings if ring.text != UNLISTED or ring.is_chosen]
         if size[0] < COARSE_PX and rings and self.marks.crosshair_px is None:
-            crop = Crop.around(list_extremes(rings), size, CLOSE_MARGIN)
+            spurs_px = [ring.spur_px for ring in rings if ring.spur_px is not None]
+            crop = Crop.around([*list_extremes(rings), *spurs_px], size, CLOSE_MARGIN)
             side_px = max(crop.scale * min(size), estimate_width_px(self.shown, CLOSE_FIELD_MM))
             crop = Crop.centered((crop.to_image(size[0] / 2, size[1] / 2), side_px), size)
         elif self.window is not None:

@@ -298,3 +298,16 @@ def test_phone_can_undo_a_confirmation(cluster: Revisited, keys: str, is_bare: b
     cluster.photograph(cluster.visit, later(ring()), TURNED)
     drive(SMALL, script)
     assert not cluster.state.fruitlets.is_confirmed and cluster.state.fruitlets.present == 6
+
+
+@pytest.mark.parametrize("keys", ["", "o c"], ids=["walk", "check"])
+def test_photo_has_half_of_the_smallest_screen(incomplete: Revisited, keys: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press(*keys.split())
+        assert driven.app.screen.query_one("#check-picture").size.area >= 80 * 24 / 2
+        assert "1 9.9 +0.23" in driven.read("#checked") and "not seen" in driven.read("#checked")
+        await driven.press("down")
+        assert driven.read("#tally") == "9.9 mm"
+
+    drive(SMALL, script)

@@ -25,17 +25,25 @@ pytestmark = pytest.mark.integration
 
 
 @pytest.mark.parametrize(
-    ("size", "fruitlets", "is_large"), [(LARGE, 5, True), (SMALL, 3, True), (SMALL, 5, False)]
+    ("size", "fruitlets", "is_large"),
+    [(LARGE, 5, True), (SMALL, 3, True), (SMALL, 5, True), (SMALL, 6, False)],
 )
-def test_digits_are_large_if_all_rows_fit(
+def test_digits_are_large_on_the_walk_if_all_rows_fit(
     tmp_path: Path, size: tuple[int, int], fruitlets: int, is_large: bool
 ) -> None:
-    state = verdict(tmp_path, Status.ACCEPT, fruitlets=fruitlets)
-    first_mm = f"{state.fruitlets.fruitlets[0].diameter_mm:.1f}"
+    state = verdict(tmp_path, Status.ACCEPT)
+    first = replace(state.fruitlets.fruitlets[0], sd_mm=0.2)
+    rows = tuple(replace(first, number=number + 1) for number in range(fruitlets))
+    state = replace(state, fruitlets=replace(state.fruitlets, fruitlets=rows))
+    first_mm = f"{first.diameter_mm:.1f}"
 
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        table = driven.app.screen.query_one("#checked", FruitletTable)
+        assert first_mm in driven.read("#checked").split()
+        await driven.press("down")
+        assert driven.read("#tally") == f"{first_mm} mm ±0.2"
+        await driven.press("escape", "escape")
+        table = driven.app.screen.query_one("#fruitlets", FruitletTable)
         assert table.max_scroll_x == table.max_scroll_y == 0
         lines = driven.app.console.render_lines(Digits(first_mm, "bold"))
         digits = ["".join(segment.text for segment in line).strip() for line in lines[:3]]

@@ -70,11 +70,11 @@ def test_a_marked_cluster_is_counted_on_the_walk_or_in_the_check(tmp_path: Path)
         await driven.press("number_sign", "6", "enter", "o")
         assert "11#" in driven.read("#trees")
         await driven.press("c")
-        assert "(# to count)" in driven.text
+        assert "# to count" in driven.text
         await driven.press("number_sign", "minus", "enter", "backspace", "5", "enter")
         apply(visit, driven.walk.asked[-1])
         await driven.send(cluster.state)
-        assert "(5 counted)" in driven.text
+        assert "5 counted" in driven.text
         await driven.press("escape")
         assert "11#" not in driven.read("#trees")
 

@@ -144,12 +144,13 @@ class CheckingPage(Page):
         self.check_view = view
         panel = self.query_one(CheckPanel)
         panel.display = view is not None
+        self.query_one(BandPanel).set_class(view is not None, "-over-photo")
         if view is not None:
-            panel.show_list(view.listed, self._name_list(), self.cutoff_mm_per_day)
+            panel.show_list(view.listed, self._format_count(), self.cutoff_mm_per_day)
             panel.show(view, self._find_key)
 
-    def _name_list(self) -> str:
-        return "Fruitlets"
+    def _format_count(self) -> str:
+        return ""
 
     def _find_key(self, control: Control) -> str:
         return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
@@ -368,7 +369,7 @@ class CheckScreen(CheckingPage):
         panel.set_class(view is None, "-no-photos")
         if view is None and (shown := self.opened.shown) is not None:
             panel.display = True
-            panel.show_list(shown.listed, self._name_list(), self.cutoff_mm_per_day)
+            panel.show_list(shown.listed, self._format_count(), self.cutoff_mm_per_day)
         if view is None:
             self.query_one(BandPanel).show(band)
         else:
@@ -384,18 +385,18 @@ class CheckScreen(CheckingPage):
         assert self.view is not None
         return list_review_commands(self.view, self.walk, self.action_next_list)
 
-    def _name_list(self) -> str:
-        """Return the list's title, with its count by eye if it has or needs one."""
+    def _format_count(self) -> str:
+        """Return a note on the count by eye, if the list has or needs one."""
         shown = self.opened.shown
         assert shown is not None and self.state is not None
         season = self.state.season
         scan = season.get_scan(shown.tag_id, shown.day)
         if scan.count is not None:
-            return f"Fruitlets ({scan.count} counted)"
+            return f"{scan.count} counted"
         is_chosen = shown.tag_id in season.choose_clusters_to_count(shown.day)
         if shown.listed.used and is_chosen and not scan.is_counted:
-            return "Fruitlets (# to count)"
-        return "Fruitlets"
+            return "# to count"
+        return ""
 
     @property
     def remaining(self) -> list[tuple[int, date]]:

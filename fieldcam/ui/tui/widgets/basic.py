@@ -23,7 +23,7 @@ from textual.widgets import Button, DataTable, ProgressBar, Static
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.formats.capture_folders import recording_day
-from fieldcam.ui.views.band import Band
+from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.walk_text import format_progress
 from fieldcam.workflows.walk.device_status import Battery, is_battery_low, read_batteries
 
@@ -185,7 +185,7 @@ class BandPanel(Horizontal):
     def show(self, band: Band, tally: str = "") -> None:
         """Display a band, and any tally at its right end."""
         if not self.has_class(f"-{band.tone}"):
-            self.set_classes(f"-{band.tone}")
+            self.update_classes({f"-{tone}": tone is band.tone for tone in Tone})
         self.query_one("#headline", PlainText).update(band.headline)
         self.query_one("#sentence", PlainText).update(band.sentence)
         self.query_one("#tally", PlainText).update(tally)

@@ -12,7 +12,7 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance
-from fieldcam.ui.tui.widgets.basic import BigButton, Table, set_titles, titled
+from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, Table, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.ui.tui.widgets.strip import StripSketch
@@ -41,7 +41,9 @@ class CheckPanel(Vertical):
         self._panel = Container(self.picture, id="check-panel")
         self._earlier_panel = Container(self._earlier, id="earlier-panel")
         self._candidates = Table("candidates")
-        self._table = FruitletTable("checked")
+        self._table = FruitletTable("checked", may_enlarge=False)
+        self._caption = PlainText(id="check-caption")
+        self._legend = ""
         self._buttons = [BigButton() for _ in range(MAX_BUTTONS)]
         self._actions: list[Action] = []
 
@@ -51,14 +53,17 @@ class CheckPanel(Vertical):
             yield titled(self._earlier_panel, "")
             yield titled(self._candidates, "")
             yield titled(self._panel, "")
-            yield titled(self._table, "Fruitlets")
+            yield Vertical(titled(self._table, "Fruitlets"), self._caption, id="check-list")
         yield Horizontal(*self._buttons, id="check-buttons")
 
-    def show_list(self, listed: FruitletList, title: str, cutoff_mm_per_day: float | None) -> None:
-        """Display a list's rows, and judge its rates by the block's cutoff if that is known."""
+    def show_list(self, listed: FruitletList, count: str, cutoff_mm_per_day: float | None) -> None:
+        """Display a list's rows, a note on its count, and the block's cutoff if that is known."""
         self._table.show(listed, cutoff_mm_per_day)
-        legend = "" if cutoff_mm_per_day is None else f"Fast: over {cutoff_mm_per_day:.2f} mm/day"
-        set_titles(self._table, title, legend)
+        set_titles(self._table, "Fruitlets", count)
+        if cutoff_mm_per_day is None:
+            self._legend = ""
+        else:
+            self._legend = f"Fast > {cutoff_mm_per_day:.2f} mm/day\n"
 
     def show(self, view: CheckView, find_key: Callable[[Control], str]) -> None:
         """Display the rest of a view. `find_key` returns the name of an action's key."""
@@ -71,6 +76,7 @@ class CheckPanel(Vertical):
         if view.earlier is not None:
             set_titles(self._earlier_panel, format_day(view.earlier.shown.capture.day))
         self._draw(view)
+        self._caption.update(f"{self._legend}{view.caption}\n↑↓ select a fruit")
 
         self._actions = view.list_buttons(MAX_BUTTONS)
         for index, button in enumerate(self._buttons):
@@ -113,8 +119,7 @@ class CheckPanel(Vertical):
             set_titles(self._panel, title, "Click, or use the arrow keys")
         else:
             self.picture.draw(sketch)
-            hint = "↑↓ select a fruit" if view.candidates is None else ""
-            set_titles(self._panel, f"{title}  {view.caption}", hint)
+            set_titles(self._panel, f"{title}  {view.caption}")
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
         """Report the action of the button that was clicked."""

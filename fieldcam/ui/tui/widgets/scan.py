@@ -41,18 +41,25 @@ _Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
 SPEEDS = {Speed.FAST: ("▲ fast", "bold $success"), Speed.SLOW: ("▼ slow", "bold $secondary")}
 DIGIT_LINES, DIGIT_CELLS = 3, 10
 """The height and the width of a size in large digits."""
+MIN_FULL_CELLS = 30
+"""A narrower list has no standard deviations."""
 RANGE_CELLS = 17
 NO_FRAME = "Waiting for the camera."
 
 
 class FruitletTable(Table):
-    """A cluster's fruitlet list, in large digits if they fit. The operator may pick one row."""
+    """A cluster's fruitlet list, in which the operator may pick one row."""
 
     _listed = FruitletList()
     _cutoff_mm_per_day: float | None = None
     _picked: int | None = None
     _height = 0
     """The lines that it had when it was last visible."""
+
+    def __init__(self, id: str, may_enlarge: bool = True) -> None:
+        """Create the table. If it `may_enlarge` the sizes, it does so whenever all rows fit."""
+        super().__init__(id)
+        self._may_enlarge = may_enlarge
 
     def show(self, listed: FruitletList, cutoff_mm_per_day: float | None = None) -> None:
         """Display a list, and judge its rates by the block's cutoff if that is known."""
@@ -63,7 +70,7 @@ class FruitletTable(Table):
         self._show_rows()
 
     def on_resize(self) -> None:
-        """Choose the size of the digits again."""
+        """Choose the columns and the size of the digits again."""
         self._height = self.size.height
         self._show_rows()
 
@@ -72,10 +79,14 @@ class FruitletTable(Table):
         rows = [format_row(row, self._listed, self._cutoff_mm_per_day) for row in fruitlets]
         sized = sum(row.diameter_mm is not None for row in fruitlets)
         spare_lines = self._height - len(rows) - (DIGIT_LINES - 1) * sized
-        is_large = sized > 0 and spare_lines >= 0
+        is_large = self._may_enlarge and sized > 0 and spare_lines >= 0
         self.show_header = bool(rows) and not is_large
         self.cell_size = 0, 0
-        if is_large:
+        is_narrow = 0 < self.outer_size.width < MIN_FULL_CELLS
+        self.cell_padding = int(not is_narrow)
+        if is_narrow:
+            self.fill(("<#", "mm", "< mm/day"), [_abridge(row) for row in rows])
+        elif is_large:
             has_gaps = spare_lines >= sized
             self.fill(("<", "<", "<"), [_enlarge(row, has_gaps) for row in rows])
         else:
@@ -102,6 +113,15 @@ def _list_cells(row: RowText) -> list[Cell]:
     if not row.size:
         return [(str(row.number), style), (NO_SIZE, style), "", "", remark]
     return [(str(row.number), "bold"), (row.size, "bold"), (row.sd, "$secondary"), row.rate, remark]
+
+
+def _abridge(row: RowText) -> list[Cell]:
+    """Return the cells of a line that has at most 18 characters, with their own spacing."""
+    remark, style = _style_remark(row)
+    detail = f" {row.rate} {row.speed or ''}" if row.rate else f" {remark}"
+    emphasis = "bold" if row.size else style
+    size = (row.size or NO_SIZE).rjust(5)
+    return [(str(row.number), emphasis), (size, emphasis), (detail, style)]
 
 
 def _enlarge(row: RowText, has_gap: bool) -> list[Cell]:

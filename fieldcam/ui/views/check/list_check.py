@@ -20,6 +20,7 @@ from fieldcam.ui.views.check.browser import PhotoBrowser, Target
 from fieldcam.ui.views.check.matching import Matching
 from fieldcam.ui.views.check.measuring import HandMeasurement
 from fieldcam.ui.views.check.view import Action, CheckView, Control
+from fieldcam.ui.views.rows import format_row
 from fieldcam.ui.views.sketch import list_unlisted
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
@@ -324,4 +325,6 @@ class ListCheck:
             keep = partial(self._send, checks.add_hidden, shown, number)
             actions.append(Action(Control.HIDDEN, "It is hidden", keep))
         band = Band(Tone.ASK, f"? NUMBER {number}", sentence)
-        return replace(view, band=band, tally="", chosen=number, main=tuple(actions))
+        texts = format_row(row, self._browser.listed)
+        size = " ".join(filter(None, (texts.size, "mm", texts.sd))) if texts.size else ""
+        return replace(view, band=band, tally=size, chosen=number, main=tuple(actions))
