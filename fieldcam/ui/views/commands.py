@@ -40,6 +40,8 @@ class Command:
     """None if it is not possible now, but keeps its place among the others."""
     about: Hashable
     """A value that changes when the same label would mean something else."""
+    needs_look: bool = False
+    """Whether it states what the pictures show, so that they must have been there for a moment."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,13 +15,12 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Crop, Placed, find_placed
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import TOO_LATE
-from fieldcam.season.queries.best_views import VisitComparison
-from fieldcam.season.queries.strips import draw_close_up
 from fieldcam.types import ImageU8
 from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.ui.views.band import BUTTONS, FILLS, Band, Tone
+from fieldcam.ui.views.check.close_ups import build_pair
 from fieldcam.ui.views.check.list_check import ListCheck
-from fieldcam.ui.views.check.view import Action, CheckView
+from fieldcam.ui.views.check.view import Action, CheckView, Pair
 from fieldcam.ui.views.check_text import format_size_before
 from fieldcam.ui.views.commands import Command, Commands, Prompt, Run
 from fieldcam.ui.views.notices import Notice
@@ -38,7 +37,6 @@ from fieldcam.ui.web.protocol import (
     PageRow,
     PageSteps,
     PageUpdate,
-    Renderer,
     Tap,
 )
 
@@ -136,8 +134,8 @@ class PagePresenter:
     def __init__(self, source: PageSource) -> None:
         self.source = source
         self._handlers = _Registry[_Handler]()
-        self._pictures = _Registry[Renderer]()
-        self._drawn: dict[str, Renderer] = {}
+        self._pictures = _Registry[_SketchRenderer]()
+        self._drawn: dict[str, _SketchRenderer] = {}
         """The pictures of the previous update."""
         self._prompt: Prompt | None = None
         """The question that a tap opened. Unlike a dialog, it does not stop the walk."""
@@ -230,8 +228,7 @@ class PagePresenter:
         """Return a check, with the source's own commands while no step is open."""
 
         def convert(actions: Iterable[Action]) -> tuple[Command, ...]:
-            run = self.source.run_in_check
-            return tuple(Command(a.label, partial(run, a.run), view.subject) for a in actions)
+            return tuple(self._convert(action, view) for action in actions)
 
         main = convert(view.main)
         if view.band is None:
@@ -242,27 +239,33 @@ class PagePresenter:
             )
         else:
             others = self._offer_all(convert(view.others))
-        content = replace(
+        return replace(
             _show_band(view.choose_band(band)),
             tally=view.tally,
+            photos=self._offer_photos(view),
+            circle=self._offer_circle(view),
+            steps=PageSteps(self._offer_all(convert(view.steps), is_repeatable=True), view.caption),
             rows=self._show_rows(view),
             main_buttons=self._offer_all(main),
             other_buttons=others,
         )
-        if view.close_ups is not None:
-            return content
+
+    def _convert(self, action: Action, view: CheckView) -> Command:
+        about = None if action in view.steps else view.subject
+        run = partial(self.source.run_in_check, action.run)
+        return Command(action.label, run, about, action.needs_look)
+
+    def _offer_photos(self, view: CheckView) -> tuple[PagePicture, ...]:
+        """Return the chosen pair of close-ups, or else a check's photo after any earlier one."""
+        for pair in view.close_ups:
+            if pair.number == view.chosen:
+                return self._offer_pair(pair, PHOTO_PX)
         check = self.source.check
-        photos = [self._offer_photo(view.sketch, check.tap if view.circle is None else None)]
-        if view.earlier is not None:
-            on_tap = None if view.candidates is None else check.tap_earlier
-            photos.insert(0, self._offer_photo(view.earlier, on_tap))
-        steps = (replace(step, about=None) for step in convert(view.steps))
-        return replace(
-            content,
-            photos=tuple(photos),
-            circle=self._offer_circle(view),
-            steps=PageSteps(self._offer_all(steps, is_repeatable=True), view.caption),
-        )
+        photo = self._offer_photo(view.sketch, check.tap if view.circle is None else None)
+        if view.earlier is None:
+            return (photo,)
+        on_tap = None if view.candidates is None else check.tap_earlier
+        return self._offer_photo(view.earlier, on_tap), photo
 
     def _offer(self, command: Command, is_repeatable: bool = False) -> PageButton:
         """Return a button whose token lapses when its command is about something else."""
@@ -276,7 +279,7 @@ class PagePresenter:
                 effect()
 
         token = self._handlers.add((command.label, command.about), _Handler(run, is_repeatable))
-        return PageButton(command.label, token)
+        return PageButton(command.label, token, command.needs_look)
 
     def _offer_all(
         self, commands: Iterable[Command], is_repeatable: bool = False
@@ -297,7 +300,6 @@ class PagePresenter:
         """Return a picture's name and its renderer, which stays because it locates the taps."""
         name = self._pictures.add((sketch.key, side_px), _SketchRenderer(sketch, side_px))
         renderer = self._pictures.values[name] = self._drawn.get(name, self._pictures.values[name])
-        assert isinstance(renderer, _SketchRenderer)
         return name, renderer
 
     def _offer_photo(
@@ -332,27 +334,25 @@ class PagePresenter:
         return PageCircle(x / PHOTO_PX, y / PHOTO_PX, radius / PHOTO_PX, token)
 
     def _show_rows(self, view: CheckView) -> tuple[PageRow, ...]:
-        """Return a check's rows: all sizes, or the close-ups of all or of the selected fruitlet."""
+        """Return a check's rows: all sizes, or the selected fruitlet with its close-ups."""
         if view.candidates is not None:
             return tuple(self._show_candidate(view, row) for row in view.candidates.rows)
         photos = self.source.check.photos
-        if photos is None or view.circle is not None or view.earlier is not None:
+        if photos is None or view.circle or view.earlier or view.close_ups:
             return ()
         rows = []
-        for row in view.listed.fruitlets:
-            if not row.is_listed or view.chosen not in (None, row.number):
+        for pair in photos.comparison.pairs:
+            row = pair.now.row
+            if view.chosen not in (None, row.number):
                 continue
             text = format_row(row, view.listed, self.source.cutoff_mm_per_day)
             pictures: tuple[PagePicture, ...] = ()
-            if view.close_ups is not None or view.chosen is not None:
-                pictures = self._list_close_ups(photos.comparison, row.number)
+            if view.chosen is not None:
+                pictures = self._offer_pair(build_pair(pair, photos.comparison), CLOSE_UP_PX)
             size = text.size or NO_SIZE
+            detail = text.rate or text.remark
             token = self._offer_row(view, row)
-            rows.append(
-                PageRow(
-                    row.number, size, text.rate or text.remark, token, pictures, text.speed or ""
-                )
-            )
+            rows.append(PageRow(row.number, size, detail, token, pictures, text.speed or ""))
         return tuple(rows)
 
     def _show_candidate(self, view: CheckView, row: ListedFruitlet) -> PageRow:
@@ -365,19 +365,14 @@ class PagePresenter:
         select = partial(self.source.run_in_check, partial(self.source.check.select, row.number))
         return self._offer(Command("Select", select, (view.subject, row.number))).token
 
-    def _list_close_ups(self, strip: VisitComparison, number: int) -> tuple[PagePicture, ...]:
-        """Return a fruitlet on the last visit and today, or nothing if the strip lacks it."""
-        pair = next((pair for pair in strip.pairs if pair.now.row.number == number), None)
-        if pair is None:
-            return ()
-        pictures = []
-        for day, visit in (strip.day_before, pair.before), (strip.day, pair.now):
-            if day is not None:
-                render = partial(draw_close_up, strip, visit, CLOSE_UP_PX)
-                # The previous update keeps its strip alive, so no other strip can get that ID.
-                name = self._pictures.add((id(strip), number, day), render)
-                pictures.append(PagePicture(name, format_day(day)))
-        return tuple(pictures)
+    def _offer_pair(self, pair: Pair, side_px: int) -> tuple[PagePicture, ...]:
+        """Return a fruitlet's close-ups. One without a photo has no name."""
+        return tuple(
+            PagePicture(
+                self._add_picture(side.sketch, side_px)[0] if side.sketch else "", side.caption
+            )
+            for side in pair.sides
+        )
 
 
 def build_idle_update() -> PageUpdate:

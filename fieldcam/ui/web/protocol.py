@@ -27,11 +27,13 @@ class PageButton:
 
     label: str
     token: str
+    needs_look: bool = False
+    """Whether it takes no tap until the photos have been shown for a moment."""
 
 
 @dataclass(frozen=True, slots=True)
 class PagePicture:
-    """A still picture, which the page loads from `/pictures/NAME`."""
+    """A still picture, which the page loads from `/pictures/NAME`. It is blank without a name."""
 
     name: str
     caption: str

@@ -76,8 +76,7 @@ def test_check_is_filled_by_its_cluster_and_no_label_covers_a_fruit(
             assert placed.label.measure_gap(placed.fruit) < 2
             assert min(placed.label.measure_gap(other.fruit) for other in drawn.placed) > -0.5
             assert placed.ring.text in driven.read("#check-picture")
-        await driven.press("i")
-        assert list(driven.get_drawn("#check-picture").cards) == [1, 2, 3, 4, 5, 6]
+        await driven.press("i", "right")
         await driven.click_card("#check-picture", 2)
         assert driven.read("#headline") == "? NUMBER 2"
 

@@ -128,18 +128,20 @@ def test_lost_photo_spoils_only_its_own_tiles(cluster: Revisited, done: WalkStat
     assert list_notes(compare(done), 1) == ["unreadable", ""]
 
 
-@pytest.mark.parametrize("size", [SMALL, LARGE])
-def test_strip_is_one_step_from_the_check(done: WalkState, size: tuple[int, int]) -> None:
+@pytest.mark.parametrize(("size", "numbers"), [(SMALL, [1]), (LARGE, [1, 2])])
+def test_close_ups_are_one_step_from_the_check(
+    done: WalkState, size: tuple[int, int], numbers: list[int]
+) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
         await driven.press("i")
-        assert list(driven.get_drawn("#check-picture").cards) == NUMBERS
+        assert list(driven.get_drawn("#check-picture").cards) == numbers
         at_night = driven.get_drawn("#check-picture").pixels
         await driven.press("d")
         assert driven.get_drawn("#check-picture").pixels not in (None, at_night)
-        await driven.click_card("#check-picture", 2)
+        await driven.click_card("#check-picture", numbers[-1])
         assert isinstance(get_sketch(driven, "#check-picture"), PhotoSketch)
-        assert driven.read("#headline") == "? NUMBER 2"
+        assert driven.read("#headline") == f"? NUMBER {numbers[-1]}"
 
     drive(size, script, PIXELS, menu_keys={"d": "theme"})
 
@@ -155,7 +157,7 @@ def test_route_and_check_screens_show_the_strip(done: WalkState) -> None:
         await driven.resize(SMALL)
         footer = driven.app.screen.query_one(KeyFooter)
         assert len(str(footer.content)) <= footer.size.width
-        await driven.press("i")
+        await driven.press("i", "right", "right", "right")
         await driven.click_card("#check-picture", 4)
         assert driven.read("#headline") == "? NUMBER 4"
 
@@ -189,7 +191,8 @@ def test_no_close_up_is_read_on_the_ui_thread(
         await driven.send(done)
         await driven.press("o", "c", "i")
 
-    monkeypatch.setattr("fieldcam.season.queries.strips.load_rectified_region", load)
+    for module in "season.queries.strips", "ui.views.sketch":
+        monkeypatch.setattr(f"fieldcam.{module}.load_rectified_region", load)
     drive(LARGE, script, PIXELS, menu_keys={})
     assert threads and threading.current_thread() not in threads
 

@@ -72,6 +72,7 @@ CHECK_GROUP = "check"
 """The group of the workers that load a list's photos."""
 SETTLE_S = REPEAT_S
 """A press this soon after the large button has changed was meant for what it said before."""
+TOO_EARLY = "The question had just changed. Look at it, and press again."
 
 
 class CheckingPage(Page):
@@ -218,17 +219,28 @@ class CheckingPage(Page):
 
     def _press(self, action: Action) -> None:
         """Run an action, unless its key has bounced. It would then answer the next question too."""
-        view = self.check_view
-        is_early = monotonic() < self._button_changed_s + SETTLE_S
-        is_final = view is not None and action in view.main and not self.check.is_busy
-        if is_early and (is_final or action.needs_look):
-            self.show_notice(Notice("The button had just changed. Read it, and press again."))
+        if (view := self.check_view) is None:
             return
+        now_s = monotonic()
         last, at_s = self._last_press
-        self._last_press = action.control, monotonic()
-        is_repeat = last is action.control and monotonic() - at_s < REPEAT_S
-        if view is not None and (action in view.steps or not is_repeat):
-            self.run_in_check(action.run)
+        is_repeat = last is action.control and now_s - at_s < REPEAT_S
+        changed_s = -math.inf
+        picture = self.query_one(CheckPanel).picture
+        if action.needs_look:
+            self._last_press = action.control, now_s  # A key that is held never gets through.
+            changed_s = max(self._button_changed_s, picture.shown_s)
+        elif action in view.main and not self.check.is_busy:
+            changed_s = self._button_changed_s
+        if action.needs_look and view.close_ups and picture.is_diagram:
+            self.show_notice(Notice("Without color, there are no close-ups to compare.", bad=True))
+        elif now_s < changed_s + SETTLE_S:
+            self.show_notice(Notice(TOO_EARLY))
+        else:
+            self._last_press = action.control, now_s
+            if action.is_repeatable or not is_repeat:
+                if self.notice.text == TOO_EARLY:
+                    self.show_notice(Notice(""))
+                self.run_in_check(action.run)
 
     def action_move(self, right: int, down: int) -> None:
         """Pass an arrow key to the check."""

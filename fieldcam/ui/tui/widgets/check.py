@@ -13,9 +13,9 @@ from fieldcam.report.photos import Ring
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, Table, set_titles, titled
+from fieldcam.ui.tui.widgets.pairs import PairSheet
 from fieldcam.ui.tui.widgets.pictures import create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
-from fieldcam.ui.tui.widgets.strip import StripSketch
 from fieldcam.ui.views.band import FILLS, Tone
 from fieldcam.ui.views.check.view import Action, Candidates, CheckView, Control
 from fieldcam.ui.views.check_text import format_size_before
@@ -107,13 +107,12 @@ class CheckPanel(Vertical):
             sketch = replace(sketch, marks=replace(sketch.marks, rings=(ring,)))
         # A diagram cannot show a fruit that has no ring.
         is_pointing = view.circle is not None or sketch.marks.crosshair_px is not None
-        self.picture.needs_photo = is_pointing
+        self.picture.needs_photo = is_pointing or bool(view.close_ups)
+        self.set_class(bool(view.close_ups), "-pairing")
         self.set_class(is_pointing, "-pointing")
         title = format_day(sketch.shown.capture.day)
-        if view.close_ups is not None:
-            strip = StripSketch(view.close_ups, sketch)
-            self.picture.draw(strip)
-            set_titles(self._panel, strip.title, strip.units if self.picture.can_show_strip else "")
+        if view.close_ups:
+            self.picture.draw(PairSheet(view.close_ups, view.chosen, sketch))
         elif is_pointing:
             self.picture.draw(sketch)
             set_titles(self._panel, title, "Click, or use the arrow keys")

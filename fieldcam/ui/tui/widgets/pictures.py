@@ -1,10 +1,12 @@
 """Widgets that show a sketch: in true pixels, in colored cells, or as a diagram."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count, product
 from textwrap import wrap
+from time import monotonic
 from typing import Any, cast
 
 import numpy as np
@@ -37,8 +39,8 @@ from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.capabilities import LINK, PROBE
 from fieldcam.ui.terminal.mosaic import Mosaic
 from fieldcam.ui.terminal.pixels import encode_kitty, encode_sixel, erase_kitty
+from fieldcam.ui.tui.widgets.pairs import PairSheet
 from fieldcam.ui.tui.widgets.strip import StripSketch
-from fieldcam.ui.views.band import FILLS, Tone
 from fieldcam.ui.views.sketch import (
     LiveSketch,
     PhotoSketch,
@@ -57,6 +59,8 @@ CONSOLE_DELAY_S = 0.05
 """How long the console takes to draw its text, which would erase a picture."""
 Cells = tuple[int, int]
 """A number of columns and rows."""
+Sheet = StripSketch | PairSheet
+"""A picture that is made of close-ups, with a card for each fruitlet."""
 _image_ids = count(1)
 
 
@@ -103,15 +107,21 @@ class Picture(Widget):
         self._appearance = appearance
         self.needs_photo = needs_photo
         """Whether a diagram will not do, however slow the link is."""
-        self.sketch: Sketch | StripSketch | None = None
+        self.sketch: Sketch | Sheet | None = None
         self._drawn = Drawn()
         self._placeholder = ""
-        self._in_progress: Sketch | StripSketch | None = None
+        self._in_progress: Sketch | Sheet | None = None
         """The sketch that the worker thread is drawing."""
         self._is_outdated = False
         self._was_dropped = False
         """Whether the last picture never reached the terminal, so that a repeat must be drawn."""
         self._cells: Cells = (0, 0)
+        self._finished_s = -math.inf
+
+    @property
+    def shown_s(self) -> float:
+        """The monotonic time since which it shows its sketch, or infinity if it does not yet."""
+        return self._finished_s if self._in_progress is None else math.inf
 
     @property
     def can_show_strip(self) -> bool:
@@ -133,7 +143,7 @@ class Picture(Widget):
     def _owner(self) -> BaseApp[Any]:
         return cast(BaseApp[Any], self.app)
 
-    def draw(self, sketch: Sketch | StripSketch | None, placeholder: str = "") -> None:
+    def draw(self, sketch: Sketch | Sheet | None, placeholder: str = "") -> None:
         """Display a sketch, or for None the placeholder, redrawing only on a change."""
         before = self.sketch and self.sketch.key, self._placeholder
         self.sketch = sketch
@@ -146,7 +156,7 @@ class Picture(Widget):
         """Draw a sketch. This runs in a worker thread."""
         raise NotImplementedError
 
-    def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
+    def prepare_strip(self, strip: Sheet, cells: Cells) -> Drawn:
         """Draw a strip. This runs in a worker thread."""
         raise NotImplementedError
 
@@ -220,7 +230,7 @@ class Picture(Widget):
         assert sketch is not None
         drawn = Drawn(text="This photo cannot be shown.")
         try:
-            if not isinstance(sketch, StripSketch):
+            if not isinstance(sketch, Sheet):
                 prepare = _draw_diagram if self.is_diagram else self.prepare
                 drawn = prepare(sketch, cells)
             elif not self.is_diagram:
@@ -235,6 +245,7 @@ class Picture(Widget):
     def _finish(self, drawn: Drawn, cells: Cells) -> None:
         self._in_progress = None
         if cells == self.size and self.sketch is not None:
+            self._finished_s = monotonic()
             self._show(drawn)
         if self._is_outdated:
             self._redraw()
@@ -302,12 +313,12 @@ class MosaicPicture(Picture):
         placed = _write_labels(mosaic, [ring for ring in sketch.marks.rings if ring.text], crop)
         return Drawn(mosaic=mosaic, lines=mosaic.encode(), placed=placed, crop=crop)
 
-    def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
-        """Render a strip's close-ups, each under its fruitlet's number."""
-        image, cards = strip.render_coarse((cells[0], 2 * cells[1]))
+    def prepare_strip(self, strip: Sheet, cells: Cells) -> Drawn:
+        """Render a strip's close-ups, and write their labels as text."""
+        image, cards, labels = strip.render_coarse((cells[0], 2 * cells[1]))
         mosaic = self._convert(image)
-        for number, card in cards.items():
-            mosaic.write(f" {number} ", int(card.x0), int(card.y0) // 2, INK, FILLS[Tone.GOOD])
+        for label in labels:
+            mosaic.write(f" {label.text} ", label.x, label.y // 2, INK, label.fill)
         return Drawn(mosaic=mosaic, lines=mosaic.encode(), cards=cards)
 
     def _convert(self, image: ImageU8) -> Mosaic:
@@ -421,7 +432,7 @@ class PixelPicture(Picture):
         pixels = self._encode(image, cells, zoom)
         return Drawn(pixels=pixels, placed=placed, crop=crop) if zoom == 1 else Drawn(pixels=pixels)
 
-    def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
+    def prepare_strip(self, strip: Sheet, cells: Cells) -> Drawn:
         """Render and encode a strip in the theme's colors."""
         line_px = self._true_cell_px[1]
         image, cards = strip.render(self._measure_px(cells), line_px, self.app.theme_variables)

@@ -7,8 +7,9 @@ from math import ceil
 import numpy as np
 from PIL import Image
 
-from fieldcam.report.canvas import INK, Canvas, Rect, Size
+from fieldcam.report.canvas import INK, Canvas, Color, Rect, Size
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.report.strip import GOOD_FILL
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.strips import draw_close_up, draw_comparison
 from fieldcam.types import ImageU8
@@ -17,6 +18,16 @@ from fieldcam.ui.views.sketch import PhotoSketch
 GAP_PX = 2
 SHARP_PX = 128
 """A coarse tile is reduced from this size, so that its ring does not hide the fruit."""
+
+
+@dataclass(frozen=True, slots=True)
+class Label:
+    """A text over a picture, with the pixel of its top left corner."""
+
+    text: str
+    x: int
+    y: int
+    fill: Color
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -49,8 +60,8 @@ class StripSketch:
         """Read the photos, and return what `draw_strip` does, in a theme's colors."""
         return draw_comparison(self.comparison, size, line_px, colors)
 
-    def render_coarse(self, size: Size) -> tuple[ImageU8, dict[int, Rect]]:
-        """Return what `render` does without any captions, for a picture of very few pixels."""
+    def render_coarse(self, size: Size) -> tuple[ImageU8, dict[int, Rect], list[Label]]:
+        """Return what `render` does for very few pixels, with numbers in place of the captions."""
         pairs = self.comparison.pairs
         tiles = 1 if self.comparison.day_before is None else 2
         sides_px = {}
@@ -61,6 +72,7 @@ class StripSketch:
         side_px = max(sides_px[columns], 1)
         canvas = Canvas.blank(size, INK)
         cards = {}
+        labels = []
         for index, pair in enumerate(pairs):
             row, column = divmod(index, columns)
             x = column * (tiles * side_px + GAP_PX)
@@ -70,4 +82,5 @@ class StripSketch:
                 tile = np.asarray(sharp.resize((side_px, side_px)))
                 canvas.paste(tile, (x + offset * side_px, y))
             cards[pair.now.row.number] = Rect(x, y, x + tiles * side_px, y + side_px)
-        return canvas.to_array(), cards
+            labels.append(Label(str(pair.now.row.number), x, y, GOOD_FILL))
+        return canvas.to_array(), cards, labels

@@ -12,11 +12,12 @@ from functools import partial
 from fieldcam.season.commands import CommandOutcome, checks
 from fieldcam.season.queries.checks import ListPhotos
 from fieldcam.types import DetectionRef
-from fieldcam.types.fruitlet_lists import Ambiguity, ListedFruitlet, ScanOutcome
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
 from fieldcam.types.results import PointPx
 from fieldcam.ui.views import check_text as text
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.check.browser import PhotoBrowser, Target
+from fieldcam.ui.views.check.close_ups import PairReview
 from fieldcam.ui.views.check.matching import Matching
 from fieldcam.ui.views.check.measuring import HandMeasurement
 from fieldcam.ui.views.check.view import Action, CheckView, Control
@@ -32,7 +33,6 @@ class _Question(StrEnum):
     WHICH_HIDDEN = "which_hidden"
     BARE = "bare"
     REOPEN = "reopen"
-    CLOSE_UPS = "close_ups"
 
 
 _Step = Target | _Question | HandMeasurement | Matching
@@ -49,6 +49,8 @@ class ListCheck:
         self._measurement = HandMeasurement(walk, self._browser, self._send)
         self._matching = Matching(self._browser, self._send)
         self._step: _Step | None = None
+        self._pairs: PairReview | None = None
+        """The close-ups, if they are open. They are shown while no other step is."""
 
     @property
     def photos(self) -> ListPhotos | None:
@@ -58,15 +60,24 @@ class ListCheck:
     @property
     def is_busy(self) -> bool:
         """Whether a step is open, which the operator has yet to finish."""
-        return self._step is not None
+        return self._step is not None or self._pairs is not None
 
     def show(self, photos: ListPhotos | None, is_at_tree: bool) -> None:
         """Take a list as it is now. Any change to its rows ends the open step."""
         before = self._browser.subject
+        views = self.photos and self._browser.listed.used
         self._browser.show(photos)
         self._is_at_tree = is_at_tree
         if self._browser.subject != before:
             self._step = None
+        listed = photos and photos.shown.listed
+        if (
+            listed is None
+            or listed.used != views
+            or listed.is_link_in_doubt
+            or not _has_pairs(listed)
+        ):
+            self._pairs = None
 
     # What the operator does, apart from the view's actions.
 
@@ -116,6 +127,8 @@ class ListCheck:
         """Act on an arrow key: move the crosshair or the circle, or choose a photo or a fruit."""
         if isinstance(self._step, HandMeasurement):
             self._step.move(right, down)
+        elif self._step is None and self._pairs is not None:
+            self._pairs.turn(right or down)
         elif right:
             self._turn(right)
         elif isinstance(self._step, Matching):
@@ -166,6 +179,16 @@ class ListCheck:
         self._step = self._measurement
         self._measurement.measure_row(row)
 
+    def _open_pairs(self) -> None:
+        self._pairs = PairReview(self._browser, self._send, self._rematch)
+
+    def _close_pairs(self) -> None:
+        self._pairs = None
+
+    def _rematch(self, row: ListedFruitlet) -> None:
+        self._step = self._matching
+        self._matching.begin(row, is_rejected=True)
+
     def _open(self, step: _Step | None) -> None:
         self._step = step
 
@@ -185,8 +208,8 @@ class ListCheck:
         if isinstance(step, Matching):
             chosen = step.number
         turns = (
-            Action(Control.LEFT, "◀", partial(self._turn, -1)),
-            Action(Control.RIGHT, "▶", partial(self._turn, 1)),
+            Action(Control.LEFT, "◀", partial(self._turn, -1), is_repeatable=True),
+            Action(Control.RIGHT, "▶", partial(self._turn, 1), is_repeatable=True),
         )
         view = CheckView(
             self._browser.listed,
@@ -198,6 +221,9 @@ class ListCheck:
         )
         if step is None and self._browser.listed.is_link_in_doubt:
             return self._show_link_question(view)
+        if step is None and self._pairs is not None:
+            back = Action(Control.BACK, "Back", self._close_pairs)
+            return self._pairs.extend_view(replace(view, others=(back,)))
         if step is None:
             return self._show_list(view)
         back = Action(Control.BACK, "Back", partial(self._open, None))
@@ -214,8 +240,8 @@ class ListCheck:
 
     def _show_list(self, view: CheckView) -> CheckView:
         listed = self._browser.listed
-        close_ups = Action(Control.CLOSE_UPS, "Close-ups", partial(self._open, _Question.CLOSE_UPS))
-        rare = [close_ups] if any(row.is_listed for row in listed.fruitlets) else []
+        close_ups = Action(Control.CLOSE_UPS, "Close-ups", self._open_pairs)
+        rare = [close_ups] if _has_pairs(listed) else []
         ask_if_bare = Action(Control.BARE, "It is bare", partial(self._open, _Question.BARE))
         bare = () if listed.is_partial else (ask_if_bare,)
         reopen = self._offer_reopen()
@@ -277,11 +303,7 @@ class ListCheck:
         return replace(self._browser.compare(view), band=band, main=main, others=others)
 
     def _show_question(self, view: CheckView, question: _Question) -> CheckView:
-        assert self.photos is not None
         shown = self._browser.shown
-        if question is _Question.CLOSE_UPS:
-            band = Band(Tone.PLAIN, "○ CLOSE-UPS", "Each pair should show one fruitlet.")
-            return replace(view, band=band, close_ups=self.photos.comparison, steps=(), caption="")
         if question is _Question.REOPEN:
             band = Band(Tone.ASK, "? CONFIRMED", "Reopen the list to change it.")
             return replace(view, band=band, main=(self._offer_reopen(),))
@@ -328,3 +350,7 @@ class ListCheck:
         texts = format_row(row, self._browser.listed)
         size = " ".join(filter(None, (texts.size, "mm", texts.sd))) if texts.size else ""
         return replace(view, band=band, tally=size, chosen=number, main=tuple(actions))
+
+
+def _has_pairs(listed: FruitletList) -> bool:
+    return any(row.is_listed for row in listed.fruitlets)

@@ -28,10 +28,10 @@ class Matching:
     def _earlier_rows(self) -> tuple[ListedFruitlet, ...]:
         return tuple(row for row in self._browser.listed.fruitlets if row.before is not None)
 
-    def begin(self, row: ListedFruitlet) -> None:
-        """Take a photographed fruitlet, and select its present match."""
+    def begin(self, row: ListedFruitlet, is_rejected: bool = False) -> None:
+        """Take a photographed fruitlet, and select its present match unless that is rejected."""
         self.number = row.number
-        self._candidate = None if row.before is None else row.number
+        self._candidate = None if row.before is None or is_rejected else row.number
 
     def select(self, number: int) -> None:
         """Select the earlier fruitlet with a number, if there is one."""

@@ -206,8 +206,8 @@ class HandMeasurement:
             main=main,
             others=others,
             steps=(
-                Action(Control.SMALLER, "-", partial(self._resize_circle, -1)),
-                Action(Control.LARGER, "+", partial(self._resize_circle, 1)),
+                Action(Control.SMALLER, "-", partial(self._resize_circle, -1), is_repeatable=True),
+                Action(Control.LARGER, "+", partial(self._resize_circle, 1), is_repeatable=True),
             ),
         )
 

@@ -4,7 +4,6 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from enum import StrEnum
 
-from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.types import Ellipse
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.ui.views.band import Band, Tone
@@ -46,6 +45,8 @@ class Action:
     """Whether Enter runs it too. Remotes and calipers send Enter, so few actions may."""
     needs_look: bool = False
     """Whether it states what the pictures show, so that they must have been there for a moment."""
+    is_repeatable: bool = False
+    """Whether it stores nothing, so that a quick second press may run it again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +57,24 @@ class Candidates:
     rows: tuple[ListedFruitlet, ...]
     chosen: int | None
     """The number of the selected one."""
+
+
+@dataclass(frozen=True, slots=True)
+class CloseUp:
+    """A fruitlet in its clearest photo of one visit."""
+
+    caption: str
+    """The day and the size."""
+    sketch: PhotoSketch | None
+    """None if the visit has no photo of it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Pair:
+    """A fruitlet's close-up, after that of an earlier visit if it has one."""
+
+    number: int
+    sides: tuple[CloseUp, ...]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -75,17 +94,17 @@ class CheckView:
     """The last visit's picture, if the operator must compare the two."""
     candidates: Candidates | None = None
     """The last visit's fruitlets, if they take the place of the list."""
-    close_ups: VisitComparison | None = None
-    """The close-ups, if they take the place of the picture."""
+    close_ups: tuple[Pair, ...] = ()
+    """The close-ups of all fruitlets, if they take the place of the picture and the list."""
     chosen: int | None = None
-    """The number of the selected fruitlet."""
+    """The number of the selected fruitlet, or of the pair that the band asks about."""
     circle: Ellipse | None = None
     """The circle that is being fitted, which the sketch lacks."""
     main: tuple[Action, ...] = ()
     others: tuple[Action, ...] = ()
     rare: tuple[Action, ...] = ()
     steps: tuple[Action, ...] = ()
-    """Two actions that can be repeated and store nothing: other views, or the circle's size."""
+    """Two repeatable actions: other views, other pairs, or the circle's size."""
 
     def choose_band(self, band: Band) -> Band:
         """Return the band of the open step, or else the screen's, whose errors come first."""

@@ -52,7 +52,8 @@ function makeTappable(control, token, locate = () => null) {
   control.onclick = null;
   control.classList.toggle("tappable", Boolean(token));
   if (!token) return control;
-  const isGuarded = () => control.hasAttribute("aria-disabled");
+  const isUnseen = () => control.matches(".look") && byId("photos").querySelector(".loading");
+  const isGuarded = () => control.hasAttribute("aria-disabled") || Boolean(isUnseen());
   let wasPressedEarly = false;
   control.onpointerdown = () => (wasPressedEarly = isGuarded());
   control.onclick = (event) => {
@@ -66,8 +67,8 @@ function makeTappable(control, token, locate = () => null) {
   return control;
 }
 
-function createButton({ label, token }) {
-  return makeTappable(create("button", "", label), token);
+function createButton({ label, token, needs_look }) {
+  return makeTappable(create("button", needs_look ? "look" : "", label), token);
 }
 
 // A step stores nothing, so it needs no guard.
@@ -122,16 +123,21 @@ function showPhotos(photos) {
   }
   photos.forEach(({ name, caption, token }, index) => {
     const [label, image] = parent.children[index].children;
+    label.textContent = image.alt = caption;
     if (image.key === name + token) return;
     image.key = name + token;
-    label.textContent = image.alt = caption;
-    image.onload = () => makeTappable(image, token, (event) => locateIn(image, event).map(clip));
+    image.onload = () => {
+      image.classList.remove("loading");
+      document.querySelectorAll(".look").forEach(guard);
+      makeTappable(image, token, (event) => locateIn(image, event).map(clip));
+    };
     if (image.src.endsWith(`/${name}`) && image.complete && image.naturalWidth) {
-      image.onload();
-    } else {
-      makeTappable(image, "");
-      image.src = `/pictures/${name}`;
+      return image.onload();
     }
+    makeTappable(image, "");
+    image.classList.add("loading");
+    if (name) image.src = `/pictures/${name}`;
+    else image.removeAttribute("src");
   });
 }
 
