@@ -25,6 +25,18 @@ GRAYS = {
 """Each palette's grays from dark to light. Its few greens would cover the leaves with blotches."""
 CLIPPED_PCT = 1, 3
 """The darkest and lightest pixels that get no grays of their own. The light ones are the tag."""
+SHADOW_PCT, HIGHLIGHT_PCT, HIGHLIGHT_LEVEL, MAX_GAIN = 2, 95, 210, 2.5
+
+
+def stretch_contrast(image: ImageU8) -> ImageU8:
+    """Stretch the levels of an (h, w, 3) photo from its shadows to its highlights.
+
+    With so few pixels, only contrast and color tell a fruit from a leaf. The tag may saturate.
+    """
+    highlight = max(np.percentile(image.max(axis=2), HIGHLIGHT_PCT), 1)
+    shadow = min(np.percentile(image.min(axis=2), SHADOW_PCT), highlight / 2)
+    gain = np.clip(HIGHLIGHT_LEVEL / (highlight - shadow), 1, MAX_GAIN)
+    return np.asarray((gain * (image - shadow)).clip(0, 255), np.uint8)
 
 
 @dataclass(frozen=True, slots=True, eq=False)

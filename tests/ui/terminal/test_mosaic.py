@@ -18,7 +18,7 @@ from support.walks.revisited import LEAF, revisited
 from fieldcam.season.commands.state import WalkState
 from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.capabilities import LINK
-from fieldcam.ui.terminal.mosaic import GRAYS, HALF_BLOCK, Mosaic
+from fieldcam.ui.terminal.mosaic import GRAYS, HALF_BLOCK, Mosaic, stretch_contrast
 from fieldcam.ui.views.sketch import LiveSketch, Marks, PhotoSketch
 
 NOISE = np.random.default_rng(0).integers(0, 256, (8, 12, 3), np.uint8)
@@ -44,6 +44,14 @@ def test_terminal_and_textual_get_the_same_cells(system: ColorSystem) -> None:
             assert not isinstance(span.style, str) and segment.style is not None
             assert span.style.render("x") == segment.style.render("x")
     assert mosaic.to_strip(2).text == 8 * HALF_BLOCK + " 1 ▶"
+
+
+def test_pale_photo_gets_contrast_although_its_tag_is_white() -> None:
+    image = np.full((32, 60, 3), (50, 70, 50), np.uint8)
+    image[:8, :20] = 140
+    image[-4:, :6] = 255
+    stretched = stretch_contrast(image)
+    assert stretched[0, 0].tolist() == [210] * 3 and stretched[16, 30].tolist() == [0, 46, 0]
 
 
 def test_256_colors_give_grays_in_the_order_of_brightness() -> None:

@@ -7,6 +7,7 @@ from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import INK, Canvas, Rect, Size, measure_pill_px
 from fieldcam.report.photos import CHOSEN
 from fieldcam.types import ImageU8
+from fieldcam.ui.terminal.mosaic import stretch_contrast
 from fieldcam.ui.tui.widgets.strip import Label
 from fieldcam.ui.views.check.view import Pair
 from fieldcam.ui.views.sketch import PhotoSketch, draw_sketch
@@ -54,7 +55,9 @@ class PairSheet:
     def render_coarse(self, size: Size) -> tuple[ImageU8, dict[int, Rect], list[Label]]:
         """Return the picture at two pixels per cell, where a ring would hide the fruit's edge."""
         canvas = Canvas.blank(size, INK)
-        cards, labels = self._draw(canvas, 1, lambda sketch, tile: sketch.render(tile)[0])
+        cards, labels = self._draw(
+            canvas, 1, lambda sketch, tile: stretch_contrast(sketch.render(tile)[0])
+        )
         return canvas.to_array(), cards, labels
 
     def _draw(

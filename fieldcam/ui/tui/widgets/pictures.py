@@ -29,7 +29,6 @@ from fieldcam.report.photos import (
     Placed,
     Ring,
     draw_rings,
-    draw_stalks,
     find_placed,
     list_extremes,
 )
@@ -37,7 +36,7 @@ from fieldcam.types import EntryId, ImageU8
 from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.capabilities import LINK, PROBE
-from fieldcam.ui.terminal.mosaic import Mosaic
+from fieldcam.ui.terminal.mosaic import Mosaic, stretch_contrast
 from fieldcam.ui.terminal.pixels import encode_kitty, encode_sixel, erase_kitty
 from fieldcam.ui.tui.widgets.pairs import PairSheet
 from fieldcam.ui.tui.widgets.strip import StripSketch
@@ -300,13 +299,12 @@ def _write(grid: list[list[Segment]], text: str, center: Point, style: Style) ->
 
 
 class MosaicPicture(Picture):
-    """A photo in colored cells. A ring would hide its fruit, so a label points at that instead."""
+    """A photo in colored cells. Rings and lines would hide fruit and stalks, so labels point."""
 
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Render the photo at two pixels per cell, and write its labels as text."""
         image, crop = sketch.render((cells[0], 2 * cells[1]))
-        canvas = Canvas(image)
-        draw_stalks(canvas, sketch.marks.rings, crop, 1.0)
+        canvas = Canvas(stretch_contrast(image) if isinstance(sketch, PhotoSketch) else image)
         draw_rings(canvas, (ring for ring in sketch.marks.rings if not ring.text), crop, 1.0)
         sketch.marks.draw_pointer(canvas, crop, 1.0)
         mosaic = self._convert(canvas.to_array())
