@@ -10,6 +10,8 @@ import socket
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from html import escape
+from http import HTTPStatus
 from importlib.resources import files
 from threading import Thread
 
@@ -43,6 +45,14 @@ HEADERS = {
 NEW_CODE_HINT = "On the laptop, choose Viewfinder in the menu for a new code."
 BAD_LINK = f"This link is wrong or has expired. {NEW_CODE_HINT}"
 USED_LINK = f"Another browser has already used this link. {NEW_CODE_HINT}"
+REFUSAL_PAGE = """<!doctype html>
+<html lang="en">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>fieldcam</title>
+<h1>fieldcam</h1>
+<h2 id="reason">{}</h2>
+"""
+"""A phone shows plain text in tiny letters. This needs no style sheet, which may be refused too."""
 OUTDATED = PageContent(
     "#fff", "RELOAD", "fieldcam was updated. Reload this page.", is_outdated=True
 )
@@ -88,7 +98,11 @@ class _Connection(web.RequestHandler):
         message: str | None = None,
     ) -> web.StreamResponse:
         remedy = "Clear the browser's cookies for this address, or use a private window."
-        return super().handle_error(request, status, exc, f"The request is unreadable. {remedy}")
+        response = super().handle_error(request, status, exc, message)
+        if status == HTTPStatus.BAD_REQUEST:
+            response = _refuse(status, f"The request is unreadable. {remedy}")
+            response.force_close()
+        return response
 
 
 class ViewfinderServer:
@@ -349,7 +363,8 @@ def _read_static_file(name: str) -> web.Response:
 
 
 def _refuse(status: int, message: str) -> web.Response:
-    return web.Response(status=status, text=f"{message}\n", headers=HEADERS)
+    page = REFUSAL_PAGE.format(escape(message))
+    return web.Response(status=status, text=page, content_type="text/html", headers=HEADERS)
 
 
 def _abort(connection: web.RequestHandler) -> None:

@@ -258,7 +258,8 @@ def test_old_browser_and_used_link_are_explained(walk: WalkHarness) -> None:
                 assert "Safari 16" in await old.locator("#reason").inner_text()
                 async with pair_client(old.url):
                     await old.reload()
-                assert "already used" in await old.content()
+                assert "already used" in await old.locator("#reason").inner_text()
+                assert await old.locator("meta[name=viewport]").count() == 1
                 line = active_app.get().screen.query_one("#viewfinder", PlainText)
                 await wait_until(lambda: "already used" in str(line.content))
 

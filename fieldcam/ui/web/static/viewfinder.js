@@ -253,13 +253,18 @@ function restartWatchdog() {
   watchdog = setTimeout(reconnect, HEARTBEAT_TIMEOUT_MS);
 }
 
+async function readReason(response) {
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  return page.getElementById("reason")?.textContent ?? "";
+}
+
 // Only a visible page uses the link up. A preview that fetches or prerenders it does not.
 async function pair() {
   try {
     const signal = AbortSignal.timeout(PAIRING_TIMEOUT_MS);
     const response = await fetch(location.pathname, { method: "POST", signal });
     if (response.ok) history.replaceState(null, "", "/");
-    else return setText("reason", await response.text());
+    else return setText("reason", await readReason(response));
   } catch {
     return reconnect();
   }
@@ -325,7 +330,7 @@ function waitForTap() {
 async function isPageServed() {
   try {
     const response = await fetch("/", { signal: AbortSignal.timeout(HEARTBEAT_TIMEOUT_MS) });
-    setText("reason", response.ok ? "" : await response.text());
+    setText("reason", response.ok ? "" : await readReason(response));
     return response.ok;
   } catch {
     setText("reason", "");
