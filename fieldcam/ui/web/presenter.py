@@ -20,7 +20,7 @@ from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.ui.views.band import BUTTONS, FILLS, Band, Tone
 from fieldcam.ui.views.check.close_ups import build_pair
 from fieldcam.ui.views.check.list_check import ListCheck
-from fieldcam.ui.views.check.view import Action, CheckView, Pair
+from fieldcam.ui.views.check.view import Action, CheckView, CloseUp
 from fieldcam.ui.views.check_text import format_size_before
 from fieldcam.ui.views.commands import Command, Commands, Prompt, Run
 from fieldcam.ui.views.notices import Notice
@@ -45,6 +45,8 @@ LINES_PER_PICTURE = 22
 """The height of a picture in lines of text, which sets the size of its rings and labels."""
 TAP_SLACK_PX = 6.0
 """A tap this near a ring or its label means the ring, in the pixels of the picture."""
+MAX_FREQUENT = 4
+"""More buttons would need a second line, at the photo's expense."""
 MORE_BAND = Band(Tone.PLAIN, "○ MORE", "")
 _Value = TypeVar("_Value")
 
@@ -239,13 +241,18 @@ class PagePresenter:
             )
         else:
             others = self._offer_all(convert(view.others))
+        rows = self._show_rows(view)
+        has_card = any(row.pictures for row in rows)  # That has the size and its own units.
+        has_rates = any(row.rate_mm_per_day is not None for row in view.listed.fruitlets)
+        is_list = bool(rows) and not (has_card or view.candidates)
         return replace(
             _show_band(view.choose_band(band)),
-            tally=view.tally,
+            tally="" if has_card else view.tally,
+            units=("mm", "mm/day" * has_rates) if is_list else (),
             photos=self._offer_photos(view),
             circle=self._offer_circle(view),
             steps=PageSteps(self._offer_all(convert(view.steps), is_repeatable=True), view.caption),
-            rows=self._show_rows(view),
+            rows=rows,
             main_buttons=self._offer_all(main),
             other_buttons=others,
         )
@@ -259,7 +266,7 @@ class PagePresenter:
         """Return the chosen pair of close-ups, or else a check's photo after any earlier one."""
         for pair in view.close_ups:
             if pair.number == view.chosen:
-                return self._offer_pair(pair, PHOTO_PX)
+                return tuple(self._offer_close_up(s, PHOTO_PX, s.caption) for s in pair.sides)
         check = self.source.check
         photo = self._offer_photo(view.sketch, check.tap if view.circle is None else None)
         if view.earlier is None:
@@ -289,10 +296,11 @@ class PagePresenter:
     def _offer_with_more(
         self, frequent: Sequence[Command], rare: Sequence[Command]
     ) -> tuple[PageButton, ...]:
-        """Return a button for each frequent command, and one that leads to the rest."""
+        """Return one line of buttons for the frequent commands, whose last leads to the rest."""
+        rare = *frequent[MAX_FREQUENT:], *rare
         menu = {command.label: command.effect for command in rare if command.effect}
         more = Command("More", Prompt(MORE_BAND, menu) if menu else None, (self._subject, *menu))
-        return self._offer_all([*frequent, more])
+        return self._offer_all([*frequent[:MAX_FREQUENT], more])
 
     def _add_picture(
         self, sketch: PhotoSketch | LiveSketch, side_px: int
@@ -346,13 +354,22 @@ class PagePresenter:
             if view.chosen not in (None, row.number):
                 continue
             text = format_row(row, view.listed, self.source.cutoff_mm_per_day)
-            pictures: tuple[PagePicture, ...] = ()
-            if view.chosen is not None:
-                pictures = self._offer_pair(build_pair(pair, photos.comparison), CLOSE_UP_PX)
             size = text.size or NO_SIZE
             detail = text.rate or text.remark
-            token = self._offer_row(view, row)
-            rows.append(PageRow(row.number, size, detail, token, pictures, text.speed or ""))
+            if not (row.is_settled or row.refs or row.found_as) and row.last_mm is not None:
+                detail = f"was {row.last_mm:.1f}"  # That helps to find it on the tree.
+            shown = PageRow(
+                row.number, size, detail, self._offer_row(view, row), (), text.speed or ""
+            )
+            if view.chosen is not None:
+                sides = build_pair(pair, photos.comparison).sides
+                shown = replace(
+                    shown,
+                    size=view.tally or NO_SIZE,
+                    detail=f"{text.rate} mm/day" if text.rate else text.remark,
+                    pictures=tuple(self._offer_close_up(s, CLOSE_UP_PX, s.day) for s in sides),
+                )
+            rows.append(shown)
         return tuple(rows)
 
     def _show_candidate(self, view: CheckView, row: ListedFruitlet) -> PageRow:
@@ -365,14 +382,9 @@ class PagePresenter:
         select = partial(self.source.run_in_check, partial(self.source.check.select, row.number))
         return self._offer(Command("Select", select, (view.subject, row.number))).token
 
-    def _offer_pair(self, pair: Pair, side_px: int) -> tuple[PagePicture, ...]:
-        """Return a fruitlet's close-ups. One without a photo has no name."""
-        return tuple(
-            PagePicture(
-                self._add_picture(side.sketch, side_px)[0] if side.sketch else "", side.caption
-            )
-            for side in pair.sides
-        )
+    def _offer_close_up(self, side: CloseUp, side_px: int, caption: str) -> PagePicture:
+        name = "" if side.sketch is None else self._add_picture(side.sketch, side_px)[0]
+        return PagePicture(name, caption)
 
 
 def build_idle_update() -> PageUpdate:

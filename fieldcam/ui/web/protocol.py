@@ -94,6 +94,8 @@ class PageContent:
     circle: PageCircle | None = None
     steps: PageSteps | None = None
     rows: tuple[PageRow, ...] = ()
+    units: tuple[str, ...] = ()
+    """The units of the rows' sizes and details, if those have no room for them."""
     choices: tuple[PageButton, ...] = ()
     """The answers to a prompt that has more than two."""
     main_buttons: tuple[PageButton, ...] = ()

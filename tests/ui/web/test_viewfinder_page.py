@@ -1,10 +1,11 @@
 """The page in Chromium, on the real app and walk with a scripted camera and analysis."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import Future
-from contextlib import asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing, contextmanager
 from dataclasses import replace
+from datetime import date
 from pathlib import Path
 from unittest.mock import patch
 
@@ -21,14 +22,18 @@ from textual._context import active_app
 
 from fieldcam.errors import StorageFullError
 from fieldcam.report.photos import Crop
+from fieldcam.season.queries.checks import load_list_photos
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import AnalysisResult, Detection, Flag, Presence, SavedCapture
+from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.viewfinder.control import Viewfinder
 from fieldcam.ui.tui.widgets.basic import PlainText
+from fieldcam.ui.views.check.list_check import ListCheck
 from fieldcam.ui.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.ui.web.server import ViewfinderServer
 from fieldcam.workflows.walk.live_walk import LiveWalk
@@ -37,6 +42,13 @@ from fieldcam.workflows.walk.messages import Listener
 pytestmark = pytest.mark.browser
 ANGLES_DEG = (0, 20, -20, 40, -40, 10, -10, 30, -30)
 NEIGHBOR = Sphere(9, np.array([-48.0, -38.0, 10.0]), 7.0)
+LIST_CUT_OFF = """all => all.filter(button => {
+    const box = button.getBoundingClientRect();
+    const room = button.closest("main, footer").getBoundingClientRect();
+    const overflows = button.scrollWidth > button.clientWidth + 1
+        || button.scrollHeight > button.clientHeight + 1;
+    return overflows || box.right > room.right + 1 || box.bottom > room.bottom + 1;
+}).map(button => `${button.textContent} at ${innerWidth}x${innerHeight}`)"""
 READ_PIXEL = "canvas => canvas.getContext('2d').getImageData(9, 9, 1, 1).data[0]"
 
 
@@ -95,14 +107,12 @@ async def wait_for_band(page: Page, text: str) -> None:
 
 async def check_layout(page: Page) -> None:
     """Check that the band and all buttons are in view and apart, and large enough for gloves."""
-    for width, height in (320, 450), (360, 330):
+    for width, height in (320, 450), (375, 553), (390, 664), (360, 330), (568, 260), LANDSCAPE:
         await page.set_viewport_size({"width": width, "height": height})
-        cut_off = await page.locator("footer button").evaluate_all(
-            "all => all.filter(b => b.scrollWidth > b.clientWidth).map(b => b.textContent)"
-        )
-        assert cut_off == []
-        photo = await page.locator("#stage").bounding_box()
-        assert photo is None or photo["width"] >= 150
+        assert await page.locator("footer button, #rows button").evaluate_all(LIST_CUT_OFF) == []
+        if photo := await page.locator("#stage").bounding_box():
+            half_px = min(width, height, max(width, height) / 2)
+            assert max(photo["width"], photo["height"]) >= half_px - 1
     for width, height in LAPTOP, LANDSCAPE, (640, 280), (600, 215), PORTRAIT:
         await page.set_viewport_size({"width": width, "height": height})
         boxes = await page.locator("#band, #sentence, footer button").evaluate_all(
@@ -163,7 +173,7 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
             assert last_row["y"] + last_row["height"] <= room["y"] + room["height"]
             assert walk.now.load_list(TAG).present == 6
             await tap_photo(page, walk, NEIGHBOR)
-            await page.locator(".card img").nth(1).wait_for()
+            await page.locator(".card img[src]").wait_for()
             await check_layout(page)
             await tap(page, "Remove")
             await wait_for_band(page, "5 of 6")
@@ -189,6 +199,64 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
             assert listed.is_confirmed and listed.count(Presence.SIZED) == 6
 
     asyncio.run(use())
+
+
+@contextmanager
+def show_list_as(change: Callable[[FruitletList], FruitletList]) -> Iterator[None]:
+    """Have the check show a changed list, as if the operator were at the tree."""
+    show = ListCheck.show
+
+    def load(season: StoredSeason, tag_id: int, day: date, listed: FruitletList) -> object:
+        return load_list_photos(season, tag_id, day, change(listed))
+
+    with (
+        patch("fieldcam.ui.tui.screens.walk_screen.load_list_photos", load),
+        patch("fieldcam.ui.tui.screens.check_screen.estimate_cutoff", return_value=0.1),
+        patch.object(ListCheck, "show", lambda check, photos, _: show(check, photos, True)),
+    ):
+        yield
+
+
+def test_crowded_check_keeps_its_photo_and_its_words(walk: WalkHarness) -> None:
+    def crowd(listed: FruitletList) -> FruitletList:
+        rows = *listed.fruitlets, replace(listed.missing[0], number=7, found_as=6)
+        return replace(listed, fruitlets=rows, ambiguity=Ambiguity.WHICH_CLUSTER)
+
+    async def use() -> None:
+        async with open_chromium() as page, run_app(walk, page):
+            await page.get_by_role("button", name="and 7 fell").wait_for()
+            await tap(page, "More")
+            await tap(page, "Pause")
+            await page.get_by_role("button", name="Resume").wait_for()
+            await page.locator("#rows .fast").first.wait_for()
+            await check_layout(page)
+            words = await page.locator("#rows").inner_text()
+            assert "may be 6" in words and "mm/day" in words
+
+    with show_list_as(crowd):
+        asyncio.run(use())
+
+
+def test_same_takes_no_tap_before_its_photos_have_loaded(walk: WalkHarness) -> None:
+    def doubt(listed: FruitletList) -> FruitletList:
+        rows = tuple(replace(row, is_uncertain=bool(row.refs)) for row in listed.fruitlets)
+        return replace(listed, fruitlets=rows)
+
+    async def use() -> None:
+        async with open_chromium() as page, run_app(walk, page):
+            await tap(page, "More")
+            await page.route("**/pictures/*", lambda route: route.abort())
+            await tap(page, "Close-ups")
+            await tap(page, "Same")
+            await page.unroute("**/pictures/*")
+            await page.locator("#photos .loading").first.wait_for(state="detached")
+            assert not walk.now.load_list(TAG).is_changed
+            await check_layout(page)
+            await tap(page, "Same")
+            await wait_until(lambda: walk.now.load_list(TAG).is_changed)
+
+    with show_list_as(doubt):
+        asyncio.run(use())
 
 
 def test_operator_matches_by_touch(walk: WalkHarness) -> None:

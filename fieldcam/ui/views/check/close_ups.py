@@ -35,13 +35,13 @@ def _build_side(visit: FruitletVisit, comparison: VisitComparison, field_mm: flo
     view = visit.view
     is_unsized = row.diameter_mm is None
     size = format_remark(row, comparison.listed) if is_unsized else f"{row.diameter_mm:.1f} mm"
-    caption = f"{format_day(visit.day)}: {size}"
+    day = format_day(visit.day)
     if view is None or view.photo is None:
-        return CloseUp(caption, None)
+        return CloseUp(day, size, None)
     tone = Tone.GOOD if visit.day == comparison.day else Tone.BUSY
     ring = Ring(view.outline, "", FILLS[Tone.ASK if is_unsized else tone], is_dashed=is_unsized)
     window = view.outline.center_px, field_mm * view.px_per_mm
-    return CloseUp(caption, PhotoSketch(view.photo, Marks((ring,)), window))
+    return CloseUp(day, size, PhotoSketch(view.photo, Marks((ring,)), window))
 
 
 class PairReview:

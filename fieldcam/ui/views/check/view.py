@@ -63,10 +63,16 @@ class Candidates:
 class CloseUp:
     """A fruitlet in its clearest photo of one visit."""
 
-    caption: str
-    """The day and the size."""
+    day: str
+    size: str
+    """Its size with the unit, or why it has none."""
     sketch: PhotoSketch | None
     """None if the visit has no photo of it."""
+
+    @property
+    def caption(self) -> str:
+        """The day and the size."""
+        return f"{self.day}: {self.size}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,7 @@ const TAP_GUARD_MS = 700;
 // A touch this near one of the circle's two handles resizes it. Any other moves it.
 const HANDLE_REACH_PX = 28;
 const MAX_ROOMY_ROWS = 4;
+const MAX_SHORT_LABEL = 24;
 
 const byId = (id) => document.getElementById(id);
 const clip = (fraction) => Math.min(Math.max(fraction, 0), 1);
@@ -68,7 +69,9 @@ function makeTappable(control, token, locate = () => null) {
 }
 
 function createButton({ label, token, needs_look }) {
-  return makeTappable(create("button", needs_look ? "look" : "", label), token);
+  const button = create("button", needs_look ? "look" : "", label);
+  button.classList.toggle("long", label.length > MAX_SHORT_LABEL);
+  return makeTappable(button, token);
 }
 
 // A step stores nothing, so it needs no guard.
@@ -94,7 +97,8 @@ function locateIn(element, event) {
   return [(event.clientX - box.x) / box.width, (event.clientY - box.y) / box.height];
 }
 
-function createRow({ number, size, detail, token, pictures, speed }) {
+function createRow({ number, size, detail, token, pictures, speed, units }) {
+  if (units) return create("span", "units", ...units.map((unit) => create("small", "", unit)));
   const label = create("span", "number", number, create("small", speed, speed));
   const figures = create("span", "figures", create("b", "", size), create("small", "", detail));
   const parts = [label, ...pictures.map(createPicture), figures];
@@ -121,6 +125,7 @@ function showPhotos(photos) {
   if (parent.children.length !== photos.length) {
     parent.replaceChildren(...photos.map(({ caption }) => createPicture({ caption })));
   }
+  parent.classList.toggle("captioned", photos.length > 1 || !(photos[0]?.token || circle));
   photos.forEach(({ name, caption, token }, index) => {
     const [label, image] = parent.children[index].children;
     label.textContent = image.alt = caption;
@@ -229,7 +234,8 @@ function showContent(content) {
   drawCircle();
   showGauge(content.gauge);
   showDirections(content.directions);
-  showList("rows", content.rows, createRow);
+  const legend = content.units.length ? [{ units: content.units }] : [];
+  showList("rows", [...content.rows, ...legend], createRow);
   byId("rows").classList.toggle("crowded", content.rows.length > MAX_ROOMY_ROWS);
   showPhotos(content.photos);
   const [back, forth] = content.steps?.buttons ?? [];
