@@ -21,6 +21,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.events import Calipered, CalipersFinished
 from fieldcam.types.fruitlet_lists import NextStep
 from fieldcam.ui.terminal.appearance import Appearance
+from fieldcam.ui.terminal.base_app import REPEAT_S
 from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.views.sketch import PhotoSketch
 
@@ -86,7 +87,7 @@ def test_held_key_accepts_only_the_pair_that_was_seen(
     cluster: Revisited, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now_s = [0.0]
-    monkeypatch.setattr(check_screen, "SETTLE_S", check_screen.REPEAT_S)
+    monkeypatch.setattr(check_screen, "SETTLE_S", REPEAT_S)
     for module in "screens.check_screen", "widgets.pictures":
         monkeypatch.setattr(f"fieldcam.ui.tui.{module}.monotonic", lambda: now_s[0])
 

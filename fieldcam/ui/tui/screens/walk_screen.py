@@ -372,9 +372,13 @@ class WalkScreen(RoutePage, CheckingPage):
             effect()
             return
         (discard,) = effect.choices.values()
-        assert callable(discard)
+
+        def answered(yes: bool | None) -> None:
+            if yes and not isinstance(discard, Prompt):
+                discard()
+
         self._retake_question = WalkQuestion(effect.band.sentence)
-        self.app.push_screen(self._retake_question, lambda yes: discard() if yes else None)
+        self.app.push_screen(self._retake_question, answered)
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""

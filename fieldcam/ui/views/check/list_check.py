@@ -70,13 +70,8 @@ class ListCheck:
         self._is_at_tree = is_at_tree
         if self._browser.subject != before:
             self._step = None
-        listed = photos and photos.shown.listed
-        if (
-            listed is None
-            or listed.used != views
-            or listed.is_link_in_doubt
-            or not _has_pairs(listed)
-        ):
+        listed = FruitletList() if photos is None else photos.shown.listed
+        if listed.used != views or listed.is_link_in_doubt or not _has_pairs(listed):
             self._pairs = None
 
     # What the operator does, apart from the view's actions.
