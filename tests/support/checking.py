@@ -88,6 +88,10 @@ class Checker:
         self.select(number)
         return self.press(Control.REMOVE)
 
+    def choose_cluster(self, number: int) -> CheckView:
+        self.select(number)
+        return self.press(Control.CLUSTER)
+
     def match(self, number: int, earlier: int | None) -> CheckView:
         """Say which earlier fruitlet a photographed one is or, for None, that it is new."""
         self.select(number)
@@ -123,7 +127,7 @@ def open_check(
 ) -> Checker:
     """Check a list without a walk's threads. `measure` stands for `Walk.measure_at`."""
 
-    def send(request: Request) -> Any:  # noqa: ANN401
+    def send(request: Request) -> Any:
         if request.method == "do":
             apply(visit, request)
             return None

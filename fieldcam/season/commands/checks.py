@@ -136,8 +136,7 @@ def choose_cluster(visit: OpenVisit, pick: Pick) -> str:
     editable = _open_current(visit, pick)
     check_unlocked(editable.listed)
     edited = editable.choose_cluster(row.number)
-    if not (message := _describe_members(editable.listed, edited.listed)):
-        raise CommandRefusedError(f"The list already has the cluster of number {row.number}.")
+    message = _describe_members(editable.listed, edited.listed) or "The list has that cluster."
     summary = f"the cluster of fruitlet {row.number} chosen"
     return message + store_list(visit, pick.tag_id, edited, summary)
 

@@ -253,11 +253,15 @@ def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
         assert check.listed.present == 6
 
 
-def test_one_tap_replaces_a_wrong_cluster_but_no_earlier_statement(made: StoredWalk) -> None:
+def test_chosen_cluster_replaces_a_wrong_one_but_no_statement(
+    made: StoredWalk,
+) -> None:
     visit = scan(made, 0, [*ring(), *NEIGHBORS])
     check = open_check(visit)
     assert list_ids(check.listed) == set(range(6))
     tap_sphere(check, NEIGHBORS[0])
+    assert list_ids(check.listed) == {*range(6), 10}
+    check.choose_cluster(7)
     assert list_ids(check.listed) == {10, 11, 12}
     check.remove(check.listed.numbers[DetectionRef(check.listed.used[0], 12)])
     tap_sphere(check, ring()[0])

@@ -335,6 +335,10 @@ class ListCheck:
             )
             if row.refs and not self._browser.photo.capture.taken.is_phone:
                 actions.append(Action(Control.MEASURE, "Measure", partial(self._measure_row, row)))
+            if row.refs and row.is_added:
+                choose = partial(self._send, checks.choose_cluster, pick)
+                others = Action(Control.CLUSTER, "Its cluster", choose), *view.others
+                view = replace(view, others=others)
             if checks.can_match(row, self._browser.listed):
                 view = replace(view, others=(self._offer_match(row), *view.others))
         else:

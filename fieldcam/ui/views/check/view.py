@@ -24,6 +24,7 @@ class Control(StrEnum):
     REMOVE = "remove"
     MEASURE = "measure"
     MATCH = "match"
+    CLUSTER = "cluster"
     REOPEN = "reopen"
     CLOSE_UPS = "close_ups"
     LEFT = "left"
