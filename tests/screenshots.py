@@ -94,7 +94,7 @@ def save_recording(frames: list[tuple[float, Image.Image]]) -> None:
     path = TUTORIAL.with_name("walk.webp")
     for quality in (70, 50, 30, 15):
         options = {"duration": durations_ms, "quality": quality, "loop": 0}
-        images[0].save(path, save_all=True, append_images=images[1:], **options)  # type: ignore[arg-type]
+        images[0].save(path, save_all=True, append_images=images[1:], **options)
         if path.stat().st_size <= MAX_BYTES:
             return
 

@@ -171,7 +171,7 @@ def test_spans_match_the_command_and_the_outline(capsys: Capture) -> None:
 @pytest.mark.parametrize(
     "points", [(700, 500), [(1, 2, 3)], "700,500", 7, [(float("nan"), 1)], [(1440, 5)], [(5, -1)]]
 )
-def test_invalid_points_are_input_errors(points: Any) -> None:  # noqa: ANN401
+def test_invalid_points_are_input_errors(points: Any) -> None:
     with pytest.raises(fieldcam.InputError):
         fieldcam.size(*PAIR, points=points)
 
@@ -223,7 +223,7 @@ def size_with(**changes: object) -> object:
     return fieldcam.size(**arguments | changes)
 
 
-def forecast_with(**arguments: Any) -> object:  # noqa: ANN401
+def forecast_with(**arguments: Any) -> object:
     return fieldcam.read_calipers("gala.csv").forecast(**arguments)
 
 

@@ -116,7 +116,7 @@ def attach_camera(driver: Driver, video: Path, hand: Hand) -> Iterator[dict[str,
         quality = [cv2.IMWRITE_JPEG_QUALITY, 85]
         contents = [cv2.imencode(".jpg", frame, quality)[1].tobytes() for frame in frames]
     camera = Camera((mode,), speed_mbps=5000, has_controls=False)
-    camera.expose = lambda time_s, sequence, mode: contents[hand.find_frame(time_s)]  # type: ignore[method-assign]
+    camera.expose = lambda time_s, sequence, mode: contents[hand.find_frame(time_s)]
     with VideoBus() as bus:
         bus.plug(camera)
         yield bus.environment

@@ -126,7 +126,7 @@ def run_long_walk(folder: Path) -> None:
         return config.start_walk(store, visit, log_events(folder / "log", hear))
 
     use_sixel(folder)
-    PreviewProcess.analyze = rename  # type: ignore[method-assign, assignment]
+    PreviewProcess.analyze = rename
     with open_store(folder / "data", DataKind.SIMULATED) as store:
         store.operator = "benchmark"
         run_app(start)

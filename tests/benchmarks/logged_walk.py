@@ -81,9 +81,9 @@ def main(folder: Path, visit_index: int, image_style: str) -> None:
 
     use_sixel(folder)
     os.environ["FIELDCAM_IMAGES"] = image_style
-    FieldcamApp.write_pixels = record_picture  # type: ignore[method-assign, assignment]
-    PreviewProcess.analyze = record_preview  # type: ignore[method-assign, assignment]
-    FieldcamApp.on_key = answer_key  # type: ignore[method-assign, assignment]
+    FieldcamApp.write_pixels = record_picture
+    PreviewProcess.analyze = record_preview
+    FieldcamApp.on_key = answer_key
     with (
         (folder / "log").open("a", buffering=1) as log,
         open_store(folder / "data", DataKind.FIELD) as store,

@@ -68,7 +68,7 @@ def run_logged_demo(folder: Path, is_served: bool) -> None:
 
     os.environ.update(FIELDCAM_IMAGES="blocks", TERM="xterm-256color", XDG_STATE_HOME=str(folder))
     DemoApp._refresh_viewfinder = log_view  # type: ignore[method-assign, assignment]  # noqa: SLF001
-    DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))  # type: ignore[method-assign, assignment]
+    DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))
     run_demo(folder / "data", folder, viewfinder=ListenAddress(LOOPBACK, 0) if is_served else None)
 
 

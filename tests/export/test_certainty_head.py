@@ -42,7 +42,7 @@ def test_loss_is_minimal_at_the_true_certainty() -> None:
     for _ in range(300):
         optimizer.zero_grad()
         loss = head.compute_certainty_loss(certainty, logits, targets, inside)
-        loss.backward()  # type: ignore[no-untyped-call]
+        loss.backward()
         optimizer.step()
     assert float(certainty[0, 0].sigmoid()) == pytest.approx(0.5, abs=0.03)
     assert float(certainty[0, 1].exp()) == pytest.approx(2**0.5 * 0.1, rel=0.1)

@@ -39,7 +39,7 @@ NARROW: dict[str, Any] = {
 
 
 def save(network: object, path: Path) -> Path:
-    weights = network.state_dict()  # type: ignore[attr-defined]
+    weights = network.state_dict()
     torch.save({f"module.{name}": value for name, value in weights.items()}, path)
     return path
 

@@ -113,7 +113,7 @@ def test_interrupted_run_resumes_to_the_same_weights(source: Source, tmp_path: P
             signal.raise_signal(signal.SIGINT)
         return source.draw_window(rng)
 
-    stopping = replace(source, draw_window=draw_and_interrupt)  # type: ignore[arg-type]
+    stopping = replace(source, draw_window=draw_and_interrupt)
     with pytest.raises(KeyboardInterrupt):
         train_masks(make_model(), [(stopping, 1.0)], SHORT, tmp_path)
     train_masks(resumed, [(stopping, 1.0)], SHORT, tmp_path)

@@ -41,7 +41,7 @@ def test_interrupted_training_gives_the_same_network(
         calls.append(given)
         if len(calls) == 3:
             raise KeyboardInterrupt
-        return compute_loss(*given)  # type: ignore[arg-type]
+        return compute_loss(*given)
 
     cache = tmp_path / "cache"
     calls: list[object] = []

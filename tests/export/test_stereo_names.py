@@ -62,4 +62,4 @@ def test_realtime_shares_its_backbone() -> None:
 
 @pytest.mark.parametrize("config", [raft.OFFICIAL, raft.REALTIME, raft.BUNDLED])
 def test_configuration_survives_a_round_trip(config: object) -> None:
-    assert raft.RaftConfig.from_dict(config.as_dict()) == config  # type: ignore[attr-defined]
+    assert raft.RaftConfig.from_dict(config.as_dict()) == config

@@ -93,7 +93,7 @@ def test_confidence_target_is_correctness_not_visibility() -> None:
 
 def test_small_error_has_a_larger_gradient_than_a_large_one() -> None:
     errors = torch.tensor([0.01, -0.01, 30.0], requires_grad=True)
-    losses.penalize_error(errors).sum().backward()  # type: ignore[no-untyped-call]
+    losses.penalize_error(errors).sum().backward()
     assert errors.grad is not None
     assert errors.grad.tolist() == pytest.approx([3.0, -3.0, 1.0], abs=0.05)
 

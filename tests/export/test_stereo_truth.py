@@ -47,11 +47,11 @@ def plane(tmp_path: Path) -> Path:
 
 def _mismatch(pair: object) -> float:
     """Return the mean gray difference between left pixels and their true matches."""
-    columns = np.arange(pair.disparity.shape[1]) - pair.disparity  # type: ignore[attr-defined]
-    inside = (columns >= 0) & (columns <= pair.disparity.shape[1] - 1)  # type: ignore[attr-defined]
-    matched = sample.sample_columns(columns, pair.right[..., 0].astype(np.float32))  # type: ignore[attr-defined]
-    difference = np.abs(matched - pair.left[..., 0])  # type: ignore[attr-defined]
-    used = inside & pair.seen  # type: ignore[attr-defined]
+    columns = np.arange(pair.disparity.shape[1]) - pair.disparity
+    inside = (columns >= 0) & (columns <= pair.disparity.shape[1] - 1)
+    matched = sample.sample_columns(columns, pair.right[..., 0].astype(np.float32))
+    difference = np.abs(matched - pair.left[..., 0])
+    used = inside & pair.seen
     assert used.mean() > 0.3
     return float(difference[used].mean())
 

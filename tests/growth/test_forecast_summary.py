@@ -33,7 +33,7 @@ def summary() -> ForecastSummary:
 def test_every_form_shows_the_summary_and_not_its_source(summary: ForecastSummary) -> None:
     changed = replace(
         summary,
-        report=None,  # type: ignore[arg-type]
+        report=None,
         advice=replace(summary.advice, headline="MARKED HEADLINE"),
         warnings=(WarningSummary(WarningCode.ODD_YEAR, "Marked.", "Marked in full.", False),),
         rates=None,  # The plot takes a second.

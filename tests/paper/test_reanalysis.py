@@ -64,7 +64,7 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
 def reanalyze_block(store: StoreReader) -> list[NamedCluster]:
     season = store.choose_season(None)
     clusters = iter_named_clusters(season)
-    return list(reanalysis.reanalyze_clusters(season, clusters, None, Settings()))  # type: ignore[arg-type]
+    return list(reanalysis.reanalyze_clusters(season, clusters, None, Settings()))
 
 
 @pytest.mark.integration

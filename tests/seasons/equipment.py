@@ -132,7 +132,7 @@ class OrchardWalk(SteppedWalk):
         self._photos = photos
         self.measurements: list[Detection | None] = []
         """What the next measurements by hand find."""
-        harness.analysis.measure_at = self._measure_at  # type: ignore[method-assign]
+        harness.analysis.measure_at = self._measure_at
         super().__init__(harness)
 
     def settle(self) -> None:

@@ -126,12 +126,12 @@ class Phone:
         path.write_bytes(msgspec.json.encode(Clip(name, recorded_at, list(loops))))
         return path
 
-    def request(self, *sources: Path, **options: Any) -> ImportRequest:  # noqa: ANN401
+    def request(self, *sources: Path, **options: Any) -> ImportRequest:
         sources = sources or (self.folder / "DCIM",)
         usual = ImportRequest(sources, self.data, "North", True, tag_size_mm=TAG_SIZE_MM)
         return replace(usual, **options)
 
-    def run(self, *sources: Path, **options: Any) -> ImportReport:  # noqa: ANN401
+    def run(self, *sources: Path, **options: Any) -> ImportReport:
         return run_import(self.request(*sources, **options))
 
     def list_sizes(self, block: str = "North") -> dict[tuple[date, int], Sequence[float]]:
@@ -154,7 +154,7 @@ class Phone:
         self.analyzed.append(loop)
         return encoded(self.fit(loop).correct_tag_size(saved.tag_size_mm))
 
-    def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:  # noqa: ANN401
+    def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:
         if not path.read_bytes().startswith(b"{"):
             raise VideoError(f"{path.name} is not a video that can be read.")
         clip = read_clip(path)

@@ -64,7 +64,7 @@ def _cache_style_sheets() -> None:
             known[key] = parse(sheet, css, *place, **of)
         return known[key]
 
-    Stylesheet._parse_rules = parsed  # type: ignore[assignment, method-assign]
+    Stylesheet._parse_rules = parsed
 
 
 async def wait_until_idle(least_s: float = 0, most_s: float = 30) -> None:

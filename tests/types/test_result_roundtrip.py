@@ -126,7 +126,7 @@ def assert_same(found: object, expected: object) -> None:
         assert np.allclose(found, expected, rtol=1e-6, atol=0.01, equal_nan=True)
     elif hasattr(expected, "__dataclass_fields__"):
         assert type(found) is type(expected)
-        for field in fields(expected):  # type: ignore[arg-type]
+        for field in fields(expected):
             assert_same(getattr(found, field.name), getattr(expected, field.name))
     elif isinstance(expected, tuple):
         assert isinstance(found, tuple) and len(found) == len(expected)
@@ -159,7 +159,7 @@ def make_sample_result() -> AnalysisResult:
     fruitlet = replace(
         made_fruitlet(0, (700.254, 500.0), float(np.float32(9.1304)), sd_mm=0.1104),
         box_px=(690.04, 490.0, 710.0, 511.0),
-        score=np.float32(0.97),  # type: ignore[arg-type]
+        score=np.float32(0.97),
         disparity_px=233.104,
         range_mm=441.84,
         visible_fraction=0.92,

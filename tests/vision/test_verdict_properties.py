@@ -18,7 +18,7 @@ CENTERS_PX = ((860.0, 540.0), (870.0, 580.0), (900.0, 540.0), (890.0, 500.0), (9
 STEREO_CODES = {ReasonCode.CALIBRATION_DRIFT, ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
 
 
-def set_quality(**values: Any) -> Fault:  # noqa: ANN401
+def set_quality(**values: Any) -> Fault:
     return lambda e: replace(e, quality=replace(e.quality, **values))
 
 

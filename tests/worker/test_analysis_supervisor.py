@@ -68,7 +68,7 @@ def test_captures_are_analyzed_in_order_with_urgent_ones_first(watch: Watch, gat
     futures = []
     for key, urgent in (("nothing a", False), ("nothing b", False), ("nothing c", True)):
         future = watched.submit(pair(key), Expectation(), urgent=urgent)
-        future.add_done_callback(lambda _, key=key: done.append(key[-1]))  # type: ignore[misc]
+        future.add_done_callback(lambda _, key=key: done.append(key[-1]))
         futures.append(future)
     unwanted = watched.submit(pair("segfault"), Expectation())
     assert unwanted.cancel()

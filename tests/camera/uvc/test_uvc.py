@@ -256,7 +256,7 @@ def test_chosen_moment_gives_its_sharpest_intact_frame_without_a_new_one(
         times_s.append(time_s)
         return contents[min(len(times_s), len(contents)) - 1]
 
-    camera.expose = expose  # type: ignore[method-assign]
+    camera.expose = expose
     app.call(App.open)
     assert has_stalled.wait(60)
     assert app.call(App.capture, times_s[2]).content.endswith(contents[3])

@@ -26,7 +26,7 @@ RED = PatternFill("solid", "FF0000")
 Edit = Callable[[Any], object]
 
 
-def advise(path: Path, target: float = 80, **options: Any) -> tuple[str, int]:  # noqa: ANN401
+def advise(path: Path, target: float = 80, **options: Any) -> tuple[str, int]:
     """Return the recommendation, or the cause for having none, and the crop load."""
     forecast = fieldcam.read_calipers(path, **options).forecast(bloom_clusters=70, target=target)
     document = forecast.to_dict()

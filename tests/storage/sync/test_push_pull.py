@@ -309,7 +309,7 @@ def test_event_of_a_later_version_is_kept_synced_and_warned_about(
         Office(tmp_path / "home"),
     )
 
-    def as_later_kind(*arguments: Any) -> bytes:  # noqa: ANN401
+    def as_later_kind(*arguments: Any) -> bytes:
         return encode_entry(*arguments).replace(b'"Skipped"', b'"Pruned"')
 
     with new.opened() as store, patch("fieldcam.storage.store.store.encode_entry", as_later_kind):

@@ -146,7 +146,7 @@ class StubWalk:
         self.preview: Literal["automatic", "manual"] | None = None
         """The kind of live preview that is running."""
 
-    def do(self, command: Command, *args: Any, **kwargs: object) -> None:  # noqa: ANN401
+    def do(self, command: Command, *args: Any, **kwargs: object) -> None:
         if command is run_if_current:
             self.subjects.append(args[0])
             command, args = args[1], args[2:]
@@ -175,7 +175,7 @@ class StubWalk:
         self.asked.append(ask("close"))
 
 
-def with_season(state: WalkState, **changes: Any) -> WalkState:  # noqa: ANN401
+def with_season(state: WalkState, **changes: Any) -> WalkState:
     """Return a state whose season has another `folder` or `block`."""
     return replace(state, season=replace(state.season, **changes))
 

@@ -108,11 +108,11 @@ class SteppedWalk:
 
     def _start(self) -> None:
         def create(*arguments: object) -> SteppedShutter:
-            self.shutter = SteppedShutter(*arguments)  # type: ignore[arg-type]
+            self.shutter = SteppedShutter(*arguments)
             return self.shutter
 
         def create_feed(*arguments: object) -> SteppedFeed:
-            self.feed = SteppedFeed(*arguments)  # type: ignore[arg-type]
+            self.feed = SteppedFeed(*arguments)
             return self.feed
 
         with (

@@ -79,7 +79,7 @@ def use_start_screen(monkeypatch: pytest.MonkeyPatch, *keys: str) -> list[list[s
             await settled(pilot)
             titles[-1].append(app.screen.TITLE if app.screen_stack else None)
 
-    def run(start: StartWalk, lines: Sequence[str], **options: Any) -> bool:  # noqa: ANN401
+    def run(start: StartWalk, lines: Sequence[str], **options: Any) -> bool:
         del options["viewfinder"]  # This is for the runner, not the app.
         app = FieldcamApp(start, lines=lines, **options)
         asyncio.run(use(app))

@@ -22,7 +22,7 @@ UNDECIDED = {"none"}
 PLAN = ("--bloom-clusters", "70", "--target", "110")
 
 
-def growth(capsys: Capture, table: str | Path, *options: str) -> Any:  # noqa: ANN401
+def growth(capsys: Capture, table: str | Path, *options: str) -> Any:
     code, out, err = run(capsys, "forecast", TABLES / table, "--json", *options)
     assert code == ExitCode.OK, err
     return json.loads(out)

@@ -101,7 +101,7 @@ def test_demo_fails_if_the_analysis_stops(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def start(setup: object, data: object, changed: object, limits: object) -> Supervisor:
-        return Supervisor(setup, None, changed, command=("false",))  # type: ignore[arg-type]
+        return Supervisor(setup, None, changed, command=("false",))
 
     monkeypatch.setattr("fieldcam.workflows.walk.live_walk.start_analysis", start)
     assert main(["demo", "--data", str(tmp_path)]) == ExitCode.INTERNAL

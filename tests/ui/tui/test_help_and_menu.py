@@ -129,7 +129,7 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
     exits: list[bool] = []
 
     async def script(driven: AppDriver) -> None:
-        driven.app.exit = lambda *args, **kwargs: exits.append(True)  # type: ignore[method-assign]
+        driven.app.exit = lambda *args, **kwargs: exits.append(True)
         await driven.send(AIM)
         await driven.press(*keys)
         assert ("Quit?" in driven.text) is (keys[-1] in ("q", "x"))

@@ -66,7 +66,7 @@ class Laptop:
                 driven.app.walk.close()
 
         def create(_: object, *args: object, **options: object) -> FieldcamApp:
-            return FieldcamApp(start_walk, *args, **options)  # type: ignore[arg-type]
+            return FieldcamApp(start_walk, *args, **options)
 
         drive(SMALL, run_and_close, setup=setup, create=create)
 

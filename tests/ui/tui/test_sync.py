@@ -60,7 +60,7 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
     """The event for which each sync of the app waits."""
     opened = threading.Event()
 
-    def wait_and_sync(*arguments: Any, **options: Any) -> SyncResult:  # noqa: ANN401
+    def wait_and_sync(*arguments: Any, **options: Any) -> SyncResult:
         opened.wait()
         return sync_to_remote(*arguments, **options)
 

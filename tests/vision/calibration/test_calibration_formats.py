@@ -191,7 +191,7 @@ def test_rectified_cameras_must_match_in_center_and_focal_length(
 def test_stereo_tarball_is_a_raw_pair(tmp_path: Path, mode: str) -> None:
     path = tmp_path / "calibrationdata"
     ost, image = make_stereo_ost().encode(), bytes(3_000_000)
-    with tarfile.open(path, mode) as archive:  # type: ignore[call-overload]
+    with tarfile.open(path, mode) as archive:
         for name, content in (("left-0000.png", image), ("ost.txt", ost)):
             member = tarfile.TarInfo(name)
             member.size = len(content)

@@ -185,7 +185,7 @@ def test_camera_error_during_capture_loses_nothing(
     walk.start()
     walk.shoot(make_walk_result(11))
 
-    def fail(deadline_s: float, at_s: float | None) -> Any:  # noqa: ANN401 (it gives nothing)
+    def fail(deadline_s: float, at_s: float | None) -> Any:
         raise ERRORS[name]
 
     with monkeypatch.context() as patch:
