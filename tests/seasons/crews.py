@@ -35,7 +35,7 @@ from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.journal.events import WalkOpened
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.types import Answer
+from fieldcam.types import Answer, ScanState
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ScanOutcome
 from fieldcam.ui.views.check.view import Control
 from fieldcam.ui.views.walk import WalkView
@@ -604,7 +604,10 @@ class WalkingCrew(Crew):
         """Find a cluster done, because the date is the first visit's, and circle it again."""
         with self._stopping_clock(tag_id, is_left_open) as scene:
             self._retake(tag_id)
-            self.circle(replace(scene, is_mixup=True))
+            if self.walk.state.route.get_state(tag_id) is ScanState.SKIPPED:
+                self._come_back_and_shoot(replace(scene, is_mixup=True))  # A loop takes no photo.
+            else:
+                self.circle(replace(scene, is_mixup=True))
 
     @contextmanager
     def _stopping_clock(self, tag_id: int, is_left_open: bool) -> Iterator[Scene]:
@@ -620,7 +623,7 @@ class WalkingCrew(Crew):
         walk = self.walk
         walk.is_clock_stopped = True
         if is_left_open:  # The simulation closes the app every evening.
-            walk.harness.live._growth._started = 0  # type: ignore[union-attr]  # noqa: SLF001
+            walk.harness.live._growth._started = 0  # noqa: SLF001
         else:
             walk.harness.store.append(WalkOpened(before.block.id, walk.harness.visit))
         yield scene
