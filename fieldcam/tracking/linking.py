@@ -234,13 +234,11 @@ class Linker:
         """
         matching = self._match_visit({})
         self.same_cluster = matching.same_cluster if self.reconstruction.target else 0.0
-        # A statement about one row says nothing about the whole cluster, and while most rows keep
-        # their certain links, neither does it raise a doubt.
+        # A statement about one row says nothing about the whole cluster. Nor does it raise a doubt
+        # about a list that did fit, while any of its links remain.
         same_cluster = 1.0 if self._is_called_same() else matching.same_cluster
-        kept = (self._members[k].link for k in self._links if not self._members[k].stated_link)
-        confidences = [link.confidence or 0.0 for link in kept if link]
-        if 2 * sum(k >= MIN_MATCH_CONFIDENCE for k in confidences) > len(self._members):
-            same_cluster = max(same_cluster, *confidences)
+        if self._draft.linked_to is not None and any(self._links.values()):
+            same_cluster = max(same_cluster, MIN_MATCH_CONFIDENCE)
         self.fits = same_cluster >= MIN_MATCH_CONFIDENCE
 
         matches, matching = self._assign(matching)

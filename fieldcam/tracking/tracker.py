@@ -64,7 +64,7 @@ def choose_list(
     scan: ScanInput, earlier: Sequence[ScanInput], lists: Iterable[StoredList]
 ) -> StoredList | None:
     """Return the first of a scan's former lists that keeps the most, if any has its results."""
-    linked_to = _digest_visits(scan, _list_known(earlier))
+    linked_to = _digest_visits(_list_known(earlier))
     fitting = (stored for stored in lists if _is_kept(stored, scan))
     return max(fitting, key=lambda stored: stored.linked_to == linked_to, default=None)
 
@@ -84,7 +84,7 @@ def propose_list(
     if not _is_kept(draft, scan):
         draft = draft.open_sizes() if scan.is_touched else UNTOUCHED
     is_in_doubt = draft.review.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
-    if is_in_doubt or draft.linked_to != _digest_visits(scan, known):
+    if is_in_doubt or draft.linked_to != _digest_visits(known):
         draft = draft.open_links()
     scan = dataclasses.replace(scan, stored=draft if fuse_views(scan.views).poses else UNTOUCHED)
 
@@ -109,7 +109,7 @@ def propose_list(
     return replace(
         stored,
         measured_on=_digest_results(scan),
-        linked_to=_digest_visits(scan, known),
+        linked_to=_digest_visits(known),
         review=replace(stored.review, unaided=unaided if scan.source.is_camera else None),
     )
 
@@ -163,8 +163,8 @@ def _digest_results(scan: ScanInput) -> str:
     return compute_digest([(view.id, view.analysis) for view in scan.views if is_usable(view)])
 
 
-def _digest_visits(scan: ScanInput, known: Sequence[ScanInput]) -> str:
-    return compute_digest(scan.day, [(other.day, other.stored.measured_on) for other in known])
+def _digest_visits(known: Sequence[ScanInput]) -> str:
+    return compute_digest([scan.stored.measured_on for scan in known])
 
 
 def _list_refs(stored: StoredList) -> set[DetectionRef]:

@@ -262,7 +262,7 @@ class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
     measured_on: Id | None = None
     """The digest of the results that its sizes come from."""
     linked_to: Id | None = None
-    """The digest of the earlier visits' days and results, on which the tracker's links rest."""
+    """The digest of the earlier visits' results, on which the tracker's links rest."""
     review: Review = Review()
     guidance: Guidance | None = None
 
