@@ -455,9 +455,10 @@ def _fold_scan(
 ) -> Scan:
     """Build a scan, without the lists of discarded views, or entries from before a count of 0.
 
-    `withdrawn_list` is as in `Scan`.
+    A list from before those views then counts again. `withdrawn_list` is as in `Scan`.
     """
     standing = {capture.id for capture in captures if not capture.is_discarded}
+    discarded = {capture.id for capture in captures} - standing
     lists = [
         stored
         for stored in Facts(statements).select(events.ListStored)
@@ -470,10 +471,8 @@ def _fold_scan(
             statement.entry.is_concurrent(stored.entry) for stored in lists
         ):
             continue  # It would hide the views, in which a person must now settle that conflict.
-        is_retaken = isinstance(event, events.ListStored) and standing.isdisjoint(
-            event.checked.views
-        )
-        if not is_retaken:
+        views = set(event.checked.views) if isinstance(event, events.ListStored) else None
+        if views is None or (views & standing and not views & discarded):
             current.append(statement)
     facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
     counts = Facts(tuple(current)).select(events.Counted)
