@@ -31,6 +31,7 @@ from fieldcam.season.commands import calipers, captures, counts, navigation, und
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth
+from fieldcam.season.commands.checks import OTHER_CLUSTER_HINT
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.journal.events import WalkOpened
 from fieldcam.storage.store.folder import DiskSpace
@@ -83,7 +84,6 @@ class Crew:
         self._photos = photos
         self._walk: OrchardWalk | None = None
         self._unanswered: list[int] = []
-        self._clusters_chosen: set[tuple[int, date]] = set()
 
     @property
     def walk(self) -> OrchardWalk:
@@ -489,11 +489,9 @@ class Crew:
         shown = {
             row.number: self._identify(tag_id, self.day, row.number) for row in listed.fruitlets
         }
-        photographed = [row for row in listed.fruitlets if row.refs]
-        own = [row for row in photographed if shown[row.number] in unlisted]
-        is_new = (tag_id, self.day) not in self._clusters_chosen
-        if is_new and len(own) == 1 and own[0].is_added and len(photographed) > 2:
-            return partial(self._choose_cluster, check, tag_id, own[0].number)
+        own = [row for row in listed.fruitlets if row.refs and shown[row.number] in unlisted]
+        if len(own) == 1 and self.orchard.story[-1].endswith(OTHER_CLUSTER_HINT):
+            return partial(check.choose_cluster, own[0].number)
         for refs in listed.unlisted:
             fruit = identify_refs(self.orchard, season, tag_id, refs)
             if fruit in unlisted and fruit not in shown.values():
@@ -528,11 +526,6 @@ class Crew:
             missing = (row.number for row in nameless if not row.is_present)
             return partial(self._report_hidden, check, unlisted[0], next(missing, None))
         return None
-
-    def _choose_cluster(self, check: Checker, tag_id: int, number: int) -> None:
-        """Try once to replace a neighbor's fruit in one step."""
-        self._clusters_chosen.add((tag_id, self.day))
-        check.choose_cluster(number)
 
     def _report_hidden(self, check: Checker, fruit: Fruit, number: int | None) -> None:
         """Measure a fruitlet that was not detected in the picture, or say that it is hidden."""

@@ -10,6 +10,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Self
 
 from fieldcam._util.text import format_count, format_sd
+from fieldcam.errors import CorruptResultError
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.scan_progress import check_unlocked
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
 LIST_CHANGED = "The list has just changed. Look at it again."
 COMPARE_FIRST = "This list does not fit the last visit. Compare the two first."
+OTHER_CLUSTER_HINT = "To list only its cluster, select it."
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,10 +79,14 @@ def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
     """Load a scan's list for an edit. This loads SciPy, so the UI thread must not call it."""
     from fieldcam.tracking.editing import EditableList
 
-    editable = EditableList.open(visit.now.season.load_scans(tag_id), day)
-    if not {view.id for view in editable.scan.views}.issuperset(editable.listed.used):
-        raise CommandRefusedError("A result of this list is corrupted. Run `fieldcam verify`.")
-    return editable
+    season = visit.now.season
+    for stored in season.load_lists(tag_id).stored.values():
+        for key in stored.review.used:  # Without one, the edit would change sizes or lose links.
+            try:
+                season.load_view(season.captures[key])
+            except CorruptResultError as error:
+                raise CommandRefusedError(str(error)) from error
+    return EditableList.open(season.load_scans(tag_id), day)
 
 
 def store_list(
@@ -127,7 +133,11 @@ def include(visit: OpenVisit, shown: ShownList, ref: DetectionRef) -> str:
         raise CommandRefusedError(LIST_CHANGED)
     edited = editable.include(refs)
     message = _describe_members(editable.listed, edited.listed)
-    return message + store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
+    message += store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
+    alone = edited.choose_cluster(edited.listed.numbers[ref]).listed
+    if any(row.refs and row.refs[0] not in alone.numbers for row in edited.listed.fruitlets):
+        message += f" {OTHER_CLUSTER_HINT}"
+    return message
 
 
 def choose_cluster(visit: OpenVisit, pick: Pick) -> str:
@@ -136,7 +146,8 @@ def choose_cluster(visit: OpenVisit, pick: Pick) -> str:
     editable = _open_current(visit, pick)
     check_unlocked(editable.listed)
     edited = editable.choose_cluster(row.number)
-    message = _describe_members(editable.listed, edited.listed) or "The list has that cluster."
+    if not (message := _describe_members(editable.listed, edited.listed)):
+        raise CommandRefusedError(f"The list already has the cluster of number {row.number}.")
     summary = f"the cluster of fruitlet {row.number} chosen"
     return message + store_list(visit, pick.tag_id, edited, summary)
 

@@ -14,6 +14,8 @@ from support.walks.stored import dump, forget_caches
 
 from fieldcam.season.commands import checks
 from fieldcam.season.commands.calipers import enter_caliper, finish_calipers, open_cluster
+from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.queries.forecast import build_record, load_clusters
@@ -260,3 +262,48 @@ def test_guess_does_not_become_a_certainty_on_the_next_sheet(ann: Crew) -> None:
         ann.check(4).match(number, pen)
     rates = [row.rate_mm_per_day for row in ann.load(8).fruitlets]
     assert rates == pytest.approx([0.85, 0.05, 0.8, 0.05])
+
+
+def test_edit_raises_no_doubt_about_a_list_that_fit(ann: Crew) -> None:
+    ann.circle(0, [*OWN[:3], *BESIDE])
+    ann.circle(4, [*OWN, *BESIDE])
+    before = describe(ann, 4)
+    ann.check(4).tap_detection(ann.load(4).unlisted[0][0])
+    ann.check(4).add_hidden()
+    assert ann.list_known_days() == [0, 4] and describe(ann, 4).items() > before.items()
+
+
+def test_correcting_a_date_keeps_the_links_and_their_need_for_a_check(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.circle(4, OWN[:4])
+    ann.check(0).remove(2)
+    numbers = ann.load(4).numbers
+    ann.walk.store.append(events.VisitRedated(ann.walk.visit(4), to_date(5)))
+    assert ann.load(5).numbers == numbers
+    assert Disagreement.EARLIER_CHANGED in ann.load(5).disagreements
+
+
+def test_retaking_a_second_loop_keeps_the_corrections_of_the_first(ann: Crew, bob: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.check(0).remove(2)
+    before = describe(ann, 0)
+    ann.sync(bob)
+    bob.circle(0, OWN, 10)
+    bob.check(0).add_hidden()
+    for request in do(go_to, TAG), do(retake):
+        apply(bob.open(0), request, is_approved=True)
+    assert describe(bob, 0) == before
+
+
+@pytest.mark.parametrize("corrupted_on", [0, 4])
+def test_corrupted_result_changes_no_list_and_stops_edits(ann: Crew, corrupted_on: int) -> None:
+    keys = {day: ann.circle(day, OWN[: 5 - day // 4]) for day in (0, 4)}
+    store = ann.walk.store
+    update_tables(store)
+    before = ann.walk.season.load_lists(TAG).all_by_day
+    store.objects.path(store.load_capture(keys[corrupted_on][1]).result.file.name).unlink()
+    forget_caches()
+    shown = checks.ShownList(TAG, to_date(4 - corrupted_on), ann.load(4 - corrupted_on))
+    with pytest.raises(CommandRefusedError, match="fieldcam recover"):
+        apply(ann.open(4), do(checks.confirm_list, shown, True))
+    assert ann.walk.season.load_lists(TAG).all_by_day == before
