@@ -10,3 +10,8 @@ pytestmark = pytest.mark.integration
 @pytest.mark.parametrize("seed", [5, 6, 9, LARGE_BLOCK_EVERY - 1, 7005, 110077, 141171, 141245])
 def test_season_keeps_the_invariants(seed: int) -> None:
     check_season(seed)
+
+
+def test_neighbor_is_not_taken_for_a_cluster_that_lost_its_fruit() -> None:
+    """On its second visit, tag 10 shows only a neighbor, whose arrangement is like its own."""
+    assert not any(check_season(141026).errors.values())

@@ -10,10 +10,10 @@ from fieldcam.tracking.fusion import fuse_views, is_usable, list_distinct
 from fieldcam.tracking.listing import is_finished
 from fieldcam.tracking.missing import PositionEstimate, compare_side_visibility
 from fieldcam.tracking.reconstruction import Landmark, Reconstruction
-from fieldcam.tracking.tracks import F64, ScanInput, View
+from fieldcam.tracking.tracks import F64, ScanInput, View, locate_refs
 from fieldcam.types import DetectionRef, Ellipse, EntryId, Presence, TagPose
 from fieldcam.types.aiming import measure_angle_deg
-from fieldcam.types.checked_lists import Guidance, Ring
+from fieldcam.types.checked_lists import Guidance, Ring, StoredRow
 from fieldcam.types.fruitlet_lists import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
@@ -75,7 +75,7 @@ def build_guidance(
     guidance = Guidance(
         angles=_count_angles(reconstruction, positions),
         best_view=_choose_best_view([view for view, _ in reconstruction.poses], rows, unlisted),
-        unlisted=tuple(landmark.refs for landmark in unlisted),
+        unlisted=tuple(_describe_unlisted(scan, landmark) for landmark in unlisted),
         rings=tuple(rings),
     )
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
@@ -147,6 +147,16 @@ def _find_unlisted(
         if is_near and listed_refs.isdisjoint(landmark.refs):
             unlisted.append(landmark)
     return unlisted
+
+
+def _describe_unlisted(scan: ScanInput, landmark: Landmark) -> StoredRow:
+    position = PositionEstimate(landmark.center_mm, landmark.covariance_mm2, landmark.diameter_mm)
+    row = StoredRow(
+        pixels=locate_refs(scan.views, landmark.refs),
+        detections=tuple(ref.detection for ref in landmark.refs),
+        place=position.to_place(),
+    )
+    return row.with_size(landmark.sighting)
 
 
 def _choose_best_view(

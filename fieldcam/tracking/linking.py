@@ -24,7 +24,14 @@ from fieldcam.tracking.missing import (
 from fieldcam.tracking.proposal import GUESS_CONFIDENCE, Proposal
 from fieldcam.tracking.reconstruction import Landmark, build_observations, locate_rows
 from fieldcam.tracking.sheets import trust_entries
-from fieldcam.tracking.tracks import SizeRule, Track, combine_views, find_refs, locate_refs
+from fieldcam.tracking.tracks import (
+    ScanInput,
+    SizeRule,
+    Track,
+    combine_views,
+    find_refs,
+    locate_refs,
+)
 from fieldcam.types import Answer, Presence, Sighting, SizeSource
 from fieldcam.types.checked_lists import Author, Link, StoredRow
 from fieldcam.types.fruitlet_lists import Disagreement
@@ -57,6 +64,8 @@ class Linker:
         """The links that are not open. None stands for a fruitlet that a person called new."""
         self._unseen: dict[Track, StoredRow] = {}
         """The list's rows of hidden and missing fruitlets."""
+        self._recognized: dict[Landmark, StoredRow] = {}
+        """As from `_recognize_unlisted`, if the links are open."""
         self._find_links()
         self._find_unseen()
 
@@ -78,6 +87,7 @@ class Linker:
         cluster = list(self._members)
         if not self._has_members:
             cluster = by_views.expand_target(matched) if matched else by_views.target
+            cluster = [landmark for landmark in cluster if not self._was_removed(landmark)]
         new = [landmark for landmark in cluster if landmark not in matched]
         self._add_new_landmarks(sorted(new, key=self._get_numbering_order), membership)
         self._add_unseen_members()
@@ -89,6 +99,13 @@ class Linker:
     def _has_members(self) -> bool:
         """Whether the list already says which landmarks are the cluster's."""
         return self._scan.is_touched or self._draft.measured_on is not None
+
+    def _was_removed(self, landmark: Landmark) -> bool:
+        """Return whether a person took a landmark's fruit off the last visit's list."""
+        if not self.fits or landmark not in self._recognized:
+            return False
+        removed = find_refs(self._last_photos.views, self._last_photos.stored.removed_pixels)
+        return not set(removed).isdisjoint(self._recognized[landmark].refs)
 
     # Finding what the list's rows are about.
 
@@ -208,24 +225,39 @@ class Linker:
             ),
         )
 
-    def _match_visit(self, stated: Mapping[int, int | None]) -> VisitMatching:
-        """Match the placed fruitlets (rows) to the landmarks (columns), as in `match_visit`."""
+    def _match_visit(
+        self, stated: Mapping[int, int | None], others: Sequence[Track] = ()
+    ) -> VisitMatching:
+        """Match the placed fruitlets, and then any `others`, as in `match_visit`."""
         reconstruction = self.reconstruction
-        last = next(scan for scan in reversed(self._proposal.earlier) if scan.stored.review.used)
+        last = self._last_photos
         constraints = dict(stated)
         for column, landmark in enumerate(reconstruction.landmarks):
             if reconstruction.has_only_stated and landmark not in reconstruction.stated:
                 constraints[column] = None
-        predicted = [self._predict(track) for track in self._placed]
+        predicted = [self._predict(track) for track in (*self._placed, *others)]
         days = (self._scan.day - last.day).days
-        hidden_count = sum(row.is_present and not row.place for row in self._last_rows)
+        hidden_count = sum(
+            row.is_present and not row.place for row in self._proposal.earlier[-1].stored.rows
+        )
         return match_visit(
             predicted, last.stored.review.tag, reconstruction, days, constraints, hidden_count
         )
 
     @property
-    def _last_rows(self) -> Sequence[StoredRow]:
-        return self._proposal.earlier[-1].stored.rows
+    def _last_photos(self) -> ScanInput:
+        return next(scan for scan in reversed(self._proposal.earlier) if scan.stored.review.used)
+
+    def _recognize_unlisted(self) -> dict[Landmark, StoredRow]:
+        """Return the landmarks that are fruit which the last visit saw, but did not list."""
+        last = self._last_photos
+        unlisted = last.stored.guidance.unlisted if last.stored.guidance else ()
+        if not unlisted:
+            return {}
+        matching = self._match_visit({}, [Track(0, {last.day: row}) for row in unlisted])
+        is_recognized = matching.probabilities[len(self._placed) :] >= MIN_MATCH_CONFIDENCE
+        landmarks = self.reconstruction.landmarks
+        return {landmarks[column]: unlisted[row] for row, column in np.argwhere(is_recognized)}
 
     def _match_tracks(self, membership: Mapping[Landmark, float]) -> list[Landmark]:
         """Give each placed fruitlet its landmark or an absence, and return the matched landmarks.
@@ -239,6 +271,13 @@ class Linker:
         same_cluster = 1.0 if self._is_called_same() else matching.same_cluster
         if self._draft.linked_to is not None and any(self._links.values()):
             same_cluster = max(same_cluster, MIN_MATCH_CONFIDENCE)
+        elif not self._is_called_same():
+            # A neighbor fits by chance now and then, but it fits its own last place far better.
+            self._recognized = self._recognize_unlisted()
+            linked = matching.probabilities.sum(axis=0)
+            was_unlisted = [k in self._recognized for k in self.reconstruction.landmarks]
+            if 2 * linked @ was_unlisted > linked.sum():
+                same_cluster = 0.0
         self.fits = same_cluster >= MIN_MATCH_CONFIDENCE
 
         matches, matching = self._assign(matching)

@@ -96,7 +96,7 @@ def list_fruitlets(lists: StoredLists, day: date) -> FruitletList:
         is_interrupted=review.is_partial and not stored.is_known,
         is_partial=review.is_partial,
         unaided=review.unaided,
-        unlisted=guidance.unlisted,
+        unlisted=tuple(row.refs for row in guidance.unlisted),
         best_view=guidance.best_view,
         is_changed=bool(stored.views),
         is_confirmed=stored.confirmation is not None and not review.disagreements,

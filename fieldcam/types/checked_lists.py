@@ -235,7 +235,8 @@ class Guidance(msgspec.Struct, frozen=True, omit_defaults=True):
     cluster_mm: _Vector | None = None
     place_mm: _Vector | None = None
     best_view: Id | None = None
-    unlisted: tuple[tuple[DetectionRef, ...], ...] = ()
+    unlisted: tuple[StoredRow, ...] = ()
+    """The other fruit near the cluster or its tag, which the next visit can recognize."""
     rings: tuple[Ring, ...] = ()
 
 

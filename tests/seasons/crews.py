@@ -29,9 +29,9 @@ from support.walks.stored import StoredWalk, forget_caches, small_store
 from fieldcam.errors import StorageFullError
 from fieldcam.season.commands import calipers, captures, counts, navigation, undo
 from fieldcam.season.commands.caliper_sheet import load_caliper_sheet
+from fieldcam.season.commands.checks import OTHER_CLUSTER_HINT
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth
-from fieldcam.season.commands.checks import OTHER_CLUSTER_HINT
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
 from fieldcam.storage.journal.events import WalkOpened
 from fieldcam.storage.store.folder import DiskSpace

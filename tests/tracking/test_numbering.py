@@ -35,7 +35,10 @@ def test_labels_of_two_stored_lists_do_not_prevent_their_links() -> None:
 def test_removed_number_is_not_given_out_again() -> None:
     first = edit_last(FIRST)
     without = first.exclude(first.listed.fruitlets[1]).scan
-    assert list_ids(without, SECOND) == {1: (0, 0), 3: (2, 2), 4: (1,)}
+    assert list_ids(without, SECOND) == {1: (0, 0), 3: (2, 2)}
+    again = edit_last(without, SECOND)
+    returned = again.include(again.listed.unlisted[0]).scan
+    assert list_ids(without, returned) == {1: (0, 0), 3: (2, 2), 4: (1,)}
 
 
 def test_match_with_a_missing_capture_is_ignored() -> None:

@@ -307,3 +307,12 @@ def test_corrupted_result_changes_no_list_and_stops_edits(ann: Crew, corrupted_o
     with pytest.raises(CommandRefusedError, match="fieldcam recover"):
         apply(ann.open(4), do(checks.confirm_list, shown, True))
     assert ann.walk.season.load_lists(TAG).all_by_day == before
+
+
+def test_removed_fruit_stays_off_the_next_list(ann: Crew) -> None:
+    ann.circle(0, OWN)
+    ann.check(0).remove(2)
+    members = ann.list_members(0)
+    ann.circle(4, OWN)
+    assert ann.list_members(4) == members and len(ann.load(4).unlisted) == 1
+    assert not ann.load(4).needs_check
