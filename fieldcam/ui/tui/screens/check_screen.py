@@ -44,7 +44,7 @@ CHECK_KEYS = {
     Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),
     Control.MEASURE: ("z", "Measure", "Measure a fruit"),
     Control.MATCH: ("equals_sign", "Match", "Same cluster or fruit, or match"),
-    Control.CLUSTER: ("w", "Its cluster", "List the added fruit's whole cluster"),
+    Control.CLUSTER: ("asterisk", "Its cluster", "List the added fruit's whole cluster"),
     Control.BARE: ("f", "Fallen", "The cluster is bare"),
     Control.REOPEN: ("l", "Reopen", "Reopen the list"),
     Control.CLOSE_UPS: ("i", "Close-ups", "Close-ups of both visits"),
