@@ -43,7 +43,7 @@ nav:
       - how-to/walk-a-block.md
       - how-to/film-a-row.md
       - how-to/use-calipers.md
-      - how-to/run-a-trial.md
+      - how-to/compare-with-calipers.md
       - how-to/sync.md
       - how-to/back-up-and-recover.md
       - how-to/run-an-office.md
