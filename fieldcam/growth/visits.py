@@ -143,8 +143,6 @@ def _pair_days(days: Sequence[date], visits: Sequence[Sequence[date]]) -> dict[d
     """Pair as many of a cluster's days as possible with the index of a visit, the nearest first."""
     if not visits:
         return {}
-    from scipy.optimize import linear_sum_assignment  # Most blocks never need this slow import.
-
     too_far = MAX_SPAN_DAYS**2 * (len(days) + 1)
     costs = np.full((len(days), len(visits)), float(too_far))
     for row, day in enumerate(days):
@@ -155,7 +153,12 @@ def _pair_days(days: Sequence[date], visits: Sequence[Sequence[date]]) -> dict[d
             if span <= MAX_SPAN_DAYS and (len(days) > 1 or nearest <= MIN_DAYS):
                 # In a tie, a cluster is more likely to be late than early.
                 costs[row, column] = nearest**2 + 1e-3 * column / len(visits)
-    rows, columns = linear_sum_assignment(costs)
+    rows = np.flatnonzero(costs.min(axis=1) < too_far)
+    columns = costs[rows].argmin(axis=1)
+    if len(set(columns)) < len(columns):  # Only competing days need this slow import.
+        from scipy.optimize import linear_sum_assignment
+
+        rows, columns = linear_sum_assignment(costs)
     is_near = costs[rows, columns] < too_far
     return {days[row]: k for row, k in zip(rows[is_near], sorted(columns[is_near]), strict=True)}
 

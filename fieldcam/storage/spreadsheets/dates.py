@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import MAXYEAR, MINYEAR, date, timedelta
 from enum import StrEnum
+from functools import lru_cache
 
 from fieldcam.errors import InputError
 from fieldcam.storage.spreadsheets.sheets import Problems, quote
@@ -350,6 +351,7 @@ def _make_date(year: str, month: str, day: str) -> date | None:
     return None
 
 
+@lru_cache(maxsize=1024)
 def strip_time(text: str) -> str:
     """Return a date's text in lowercase, without its time, weekday, accents or underscores."""
     parted = unicodedata.normalize("NFKD", text.strip().lower().replace("_", " "))
