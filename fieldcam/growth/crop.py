@@ -8,7 +8,7 @@ from typing import Self
 
 from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.types import Setting
+from fieldcam.types import BlockRecord, Setting
 
 UNUSUAL_FACTOR = 3.0
 """A tree that differs from the median tree by this factor may have a mistyped value."""
@@ -61,6 +61,22 @@ class CropPlan:
         if target is None and density is not None and area is not None:
             target = round(density * area)
         return cls(mean(bloom), target, area)
+
+
+def plan_crop(block: BlockRecord, common: TreeSettings) -> CropPlan | None:
+    """Return the plan of a block's average tree. A tree's own settings override `common`."""
+    trees = [{**common, **tree.settings} for tree in block.trees.values()]
+    return CropPlan.from_trees(trees or [common], common)
+
+
+def plan_trees(block: BlockRecord, common: TreeSettings) -> dict[str, CropPlan]:
+    """Return the plan of each tree that has a bloom count, by its label."""
+    plans = {}
+    for label, tree in block.trees.items():
+        settings = {**common, **tree.settings}
+        if (plan := CropPlan.from_trees([settings], settings)) is not None:
+            plans[label] = plan
+    return plans
 
 
 def choose_plan(plan: CropPlan | None, assumptions: Assumptions) -> tuple[CropPlan | None, Choice]:

@@ -40,10 +40,16 @@ def find_odd_clusters(forecast: Forecast) -> set[int]:
 
 def check_clusters(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Warn about the clusters that the measurements themselves show to be odd."""
-    yield from warn_of(WarningCode.ANALYZED_DIFFERENTLY, _find_analyzed_differently(forecast))
-    yield from warn_of(WarningCode.MIXED_UP_CLUSTERS, _find_mixed_up(forecast))
-    yield from warn_of(WarningCode.TAGS_CHANGED, _find_new_tags(forecast))
-    yield from warn_of(WarningCode.MIXED_INSTRUMENTS, _find_mixed_instruments(forecast))
+    block = forecast.block
+    for code, tags in (
+        (WarningCode.ANALYZED_DIFFERENTLY, _find_analyzed_differently(forecast)),
+        (WarningCode.MIXED_UP_CLUSTERS, _find_mixed_up(forecast)),
+        (WarningCode.TAGS_CHANGED, _find_new_tags(forecast)),
+        (WarningCode.MIXED_INSTRUMENTS, _find_mixed_instruments(forecast)),
+    ):
+        yield from warn_of(
+            code, [block.name_cluster(k) if k in block.cluster_of else k for k in tags]
+        )
 
 
 def _find_analyzed_differently(forecast: Forecast) -> list[int]:

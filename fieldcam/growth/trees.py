@@ -22,6 +22,8 @@ class TreeForecast:
     """The forecast for one tree with tagged clusters."""
 
     label: str
+    """Its name as the user wrote it."""
+    replicate: str
     clusters: int
     """The number of its clusters in the baseline visit."""
     counts: Counts
@@ -68,7 +70,9 @@ def compute_tree_forecasts(
                 interval_pct = min(scale * low, 100.0), min(scale * high, 100.0)
         ends = filter(None, (forecast.end.sighting(fruitlet.fruitlet) for fruitlet in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
-        trees.append(TreeForecast(label, len(tags), counts, set_pct, interval_pct, crop, sizes_mm))
+        tree = forecast.block.get_tree(tags[0])
+        figures = len(tags), counts, set_pct, interval_pct, crop, sizes_mm
+        trees.append(TreeForecast(tree.name, tree.replicate, *figures))
     return tuple(trees)
 
 

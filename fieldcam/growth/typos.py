@@ -205,3 +205,13 @@ def _count_conflicts(fruitlet: FruitletRecord, size: Size) -> int:
             has_shriveled = rate < 0 and smaller < (1 - SHRIVELED_FRACTION) * larger
             conflicts += rate > HEALTHY_MM_PER_DAY or has_shriveled
     return conflicts
+
+
+def relabel_typo(typo: Typo, block: BlockRecord) -> Typo:
+    """Return a typo for display, with the cluster's own number if its tag is made up."""
+    size = typo.size
+    if size.tag_id not in block.cluster_of:
+        return typo
+    cluster = block.get_cluster(size.tag_id)
+    place = f"{size.day}, tree {block.tree_of.get(size.tag_id, '?')} cluster {cluster}"
+    return replace(typo, size=replace(size, tag_id=cluster), location=typo.location or place)

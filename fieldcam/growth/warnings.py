@@ -13,7 +13,7 @@ from statistics import median
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.rates import REFERENCE_COUNT
-from fieldcam.growth.typos import pair_sizes
+from fieldcam.growth.typos import pair_sizes, relabel_typo
 from fieldcam.growth.visits import EARLIEST_YEAR, MAX_INTERVAL, group_visits
 from fieldcam.types import BlockRecord, Setting
 
@@ -165,4 +165,5 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
         yield from warn_of_count(WarningCode.COUNTS_DIFFER, abs(check.unrepaired))
     yield from warn_of(WarningCode.BARE_TREE, forecast.bare_trees)
     yield from warn_of(WarningCode.SUSPECT_TREE, forecast.suspect_trees)
-    yield from warn_of(WarningCode.SUSPECTED_TYPO, forecast.typos)
+    typos = [relabel_typo(typo, forecast.block) for typo in forecast.typos]
+    yield from warn_of(WarningCode.SUSPECTED_TYPO, typos)

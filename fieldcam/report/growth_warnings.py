@@ -281,7 +281,7 @@ def _name_item(item: object) -> str:
         trees = format_count(item.trees, "more tree")
         return f"{trees} of {CLUSTERS_PER_TREE} clusters, rather than more on the same trees"
     if isinstance(item, Typo):
-        cell = re.search(r", (line \d+|cell \w+)", item.location)
+        cell = re.search(r", (line \d+|cell \w+|tree .+ cluster \d+$)", item.location)
         return cell[1] if cell else f"tag {item.size.tag_id} fruitlet {item.size.fruitlet}"
     return f"{item:g}" if isinstance(item, float) else str(item)
 

@@ -1,6 +1,7 @@
 """Blocks, visits and routes, with the decisions and settings recorded for them."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from datetime import date
 from enum import StrEnum
 from statistics import median
@@ -9,6 +10,8 @@ EntryId = str
 """The ID of a journal entry, and of the block, visit or capture that the entry creates."""
 NO_SPRAY = "none"
 """What a user types instead of a date to say that no thinner was sprayed."""
+GROUP_SEPARATOR = " / "
+"""What joins the parts of a group's name, as in "Gala / NAA"."""
 PAUSE_S = 300.0
 """A longer gap between two clusters is a pause, or the app was closed."""
 
@@ -58,6 +61,29 @@ class SprayRecord:
     product: str = ""
     """The product name, or empty if it was not recorded."""
     rate: str = ""
+    treatments: tuple[str, ...] = ()
+    """The treatments whose trees were sprayed, or none for the whole block."""
+
+
+@dataclass(frozen=True, slots=True)
+class Tree:
+    """A sampled tree, with its place in a trial. Unknown texts are empty."""
+
+    name: str = ""
+    """As its table wrote it. Unlike a tree's label, it may recur in each treatment or replicate."""
+    treatment: str = ""
+    replicate: str = ""
+    settings: Mapping[Setting, float] = field(default_factory=dict)
+    """Its own bloom count and trunk girth."""
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """The trees that share one forecast: a whole block, or one of its treatments."""
+
+    name: str
+    block: str
+    treatment: str = ""
 
 
 class ScanState(StrEnum):
@@ -168,6 +194,8 @@ class PlannedRoute:
 
     stops: tuple[PlannedStop, ...]
     notes: tuple[str, ...]
+    trees: Mapping[str, Tree] = field(default_factory=dict)
+    """What the table says about each tree, by its label."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
 
+from fieldcam.types.blocks import Tree
+
 CLUSTERS_TO_COUNT = 20
 """The number of clusters that the app chooses for a count by eye on a later visit."""
 
@@ -151,6 +153,23 @@ class BlockRecord:
     empty_scans: frozenset[tuple[int, date]] = frozenset()
     """The tag and day of each empty or ambiguous scan that nobody has called bare."""
     table: TableCells = field(default_factory=TableCells, compare=False)
+    trees: Mapping[str, Tree] = field(default_factory=dict, compare=False)
+    """The sampled trees by their labels, if more than those is known."""
+    cluster_of: Mapping[int, int] = field(default_factory=dict)
+    """The number that a table gave to each cluster whose tag fieldcam made up."""
+
+    def get_tree(self, tag_id: int) -> Tree:
+        """Return a cluster's tree, which has no name if it is unknown."""
+        label = self.tree_of.get(tag_id, "")
+        return self.trees.get(label) or Tree(label)
+
+    def get_cluster(self, tag_id: int) -> int:
+        """Return the number by which the user knows a cluster."""
+        return self.cluster_of.get(tag_id, tag_id)
+
+    def name_cluster(self, tag_id: int) -> str:
+        """Return a name such as "14 of tree 5", for a cluster whose number is not unique."""
+        return f"{self.get_cluster(tag_id)} of tree {self.tree_of.get(tag_id, '?')}"
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:
         """Return the block restricted to the given clusters."""

@@ -1,6 +1,7 @@
 """Block configuration for imports: the planned route, the season and the tag size."""
 
-from collections.abc import Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import date
 from functools import partial
 from pathlib import Path
@@ -14,7 +15,7 @@ from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.folder import LOG_NAME
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, StoreReader, open_read_only
-from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute
+from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute, Tree
 
 MAX_TAG_SIZE_ERROR = 0.1
 """Printers shrink pages by less."""
@@ -73,6 +74,10 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
     dropped_tags = [
         tag for tag in season.tree_of if tag not in kept_tags and tag not in label_of_tag
     ]
+    is_trial = any(tree.treatment or tree.replicate for tree in route.trees.values())
+    described: list[events.Event] = []
+    for label, tree in route.trees.items():
+        described += describe_tree(block, label, tree, is_trial)
     store.append(
         events.RoutePlanned(block, tuple(label_of_tag)),
         *(events.TreeListed(block, label) for label in new_trees),
@@ -82,10 +87,14 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
         ),
         *(events.TagAssigned(block, tag_id, is_removed=True) for tag_id in dropped_tags),
         *(events.TagAssigned(block, tag_id, label) for tag_id, label in label_of_tag.items()),
+        *described,
     )
 
     size = f"{format_count(len(label_of_tag), 'tag')} in {format_count(len(route_trees), 'tree')}"
     summary = [f"The route has {size}.", *route.notes]
+    if any(treatments := Counter(tree.treatment for tree in route.trees.values())):
+        counts = (f"{name or 'no treatment'} {count}" for name, count in treatments.items())
+        summary.insert(1, f"Trees by treatment: {', '.join(counts)}.")
     if removed:
         summary += [f"Removed {_format_trees(removed)}.", *effects]
     if kept_tags:
@@ -94,6 +103,15 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
             " Measured lists stay in the forecast, unless you skip them."
         )
     return " ".join(summary)
+
+
+def describe_tree(block: EntryId, label: str, tree: Tree, is_trial: bool) -> Iterator[events.Event]:
+    """Yield the events that state a tree's settings, and in a trial its treatment and replicate."""
+    if is_trial:
+        name = "" if tree.name == label else tree.name
+        yield events.TreeTreated(block, label, tree.treatment, tree.replicate, name)
+    for setting, value in tree.settings.items():
+        yield events.SettingChanged(block, setting, value, label)
 
 
 def _find_measured_tags(season: Season) -> set[int]:

@@ -293,6 +293,36 @@ class TreeListed(BlockEvent, frozen=True):
         return f"tree {self.label}"
 
 
+class TreeTreated(BlockEvent, frozen=True):
+    """A tree got its place in a trial. An empty text means that it has none."""
+
+    undo = UndoScope.SETUP, "the treatment"
+    label: Line
+    treatment: Line = ""
+    replicate: Line = ""
+    name: Line = ""
+    """As in `Tree`, if it differs from the label."""
+
+    @property
+    def fact(self) -> str:
+        """One name per tree, so that its latest treatment wins."""
+        return f"the treatment of tree {self.label}"
+
+    def describe(self) -> str:
+        return f"treatment {self.treatment or 'none'}, replicate {self.replicate or 'none'}"
+
+
+class TableImported(BlockEvent, frozen=True):
+    """The entry's other events are from a caliper table."""
+
+    file: Line
+    """The file's name, which stays the same as visits are added to it."""
+    is_numbered: bool = True
+    """As in `TableCells`."""
+    has_blanks: bool = True
+    """False if the table gave each fruitlet's state, so that a missing one says nothing."""
+
+
 class TagAssigned(BlockEvent, frozen=True):
     """A tag was assigned to a tree, or removed from the block. A usable photo also adds a tag."""
 
@@ -300,6 +330,8 @@ class TagAssigned(BlockEvent, frozen=True):
     tag_id: Count
     tree: Line | None = None
     is_removed: bool = False
+    cluster: Count | None = None
+    """The cluster's number in an imported table. If that is not unique, the tag is made up."""
 
     @property
     def fact(self) -> str:
@@ -351,14 +383,17 @@ class Sprayed(BlockEvent, frozen=True):
     rate: Text = ""
     """The rate as entered, including its unit."""
     is_removed: bool = False
+    treatments: tuple[Line, ...] = ()
+    """As in `SprayRecord`."""
 
     def __post_init__(self) -> None:
         check_year(self.day)
 
     @property
     def fact(self) -> str:
-        """One name per product and day, so that a later record corrects or removes the spray."""
-        return f"{self.product.strip().lower()} on {self.day}"
+        """One name per product, day and treatments, so that a later record corrects the spray."""
+        spray = f"{self.product.strip().lower()} on {self.day}"
+        return f"{spray} for {', '.join(self.treatments)}" if self.treatments else spray
 
 
 class Unsprayed(BlockEvent, frozen=True):
@@ -389,6 +424,8 @@ class VisitStarted(BlockEvent, frozen=True):
     """A day of measuring began. The entry's ID is the visit's. One day's visits count as one."""
 
     day: date
+    is_imported: bool = False
+    """Whether a table began it, so that it lapses once nothing is left on it."""
 
     def __post_init__(self) -> None:
         check_year(self.day)
@@ -656,6 +693,8 @@ class CaliperEntry(ScanEvent, frozen=True, kw_only=True):
     number: Number
     earlier: Pixels = ()
     """As in `SheetEntry`."""
+    name: Line = ""
+    """The fruitlet's name in an imported table, such as "king", unless that is its number."""
 
     @property
     def fact(self) -> str:
@@ -678,6 +717,8 @@ class Missing(CaliperEntry, frozen=True, kw_only=True):
 
     undo = UndoScope.FRUITLETS, "the answer"
     answer: Answer
+    is_blank: bool = False
+    """Whether the answer is only the likeliest meaning of a table's blank cell."""
 
     def describe(self) -> str:
         return f"fruitlet {self.number} {self.answer}"

@@ -90,7 +90,7 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     # Drop the entries and the visits that are no longer active because captures were withdrawn.
     if void_entries:
         active_entries = [entry for entry in active_entries if entry.id not in void_entries]
-    emptied_visits = _find_emptied_visits(withdrawn.values(), active_entries, catalog)
+    emptied_visits = _find_emptied_visits(withdrawn.values(), starts, active_entries, catalog)
     starts = [statement for statement in starts if statement.entry.id not in emptied_visits]
     days = {key: day for key, day in days.items() if key not in emptied_visits}
     visits = _fold_visits(starts, visit_facts, days, captures.values(), clusters.values())
@@ -113,7 +113,13 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         catalog=catalog,
         trees=tuple(dict.fromkeys([*unlisted_trees, *trees])),
         successors=successors,
+        treated={successors.get(k.label) or k.label: k for k in setup.all(events.TreeTreated)},
         tree_of=tree_of,
+        cluster_of={
+            assigned.tag_id: assigned.cluster
+            for assigned in setup.all(events.TagAssigned)
+            if assigned.cluster is not None
+        },
         route=_fold_route(setup, tags, tree_of),
         is_planned=setup.last(events.RoutePlanned) is not None,
         settings=settings,
@@ -347,14 +353,18 @@ def _find_void_entries(entries: Iterable[Entry], withdrawn: Collection[EntryId])
 
 
 def _find_emptied_visits(
-    withdrawn: Iterable[Capture], entries: Iterable[Entry], catalog: Catalog
+    withdrawn: Iterable[Capture],
+    starts: Iterable[Statement[events.VisitStarted]],
+    entries: Iterable[Entry],
+    catalog: Catalog,
 ) -> set[EntryId]:
-    """Return the IDs of the visits that have nothing left after their captures were withdrawn.
+    """Return the IDs of the visits that have nothing left after their import was withdrawn.
 
     A visit stays if one of the remaining `entries` has an event about it, other than a date
     correction. It also stays if an app has opened it, because the app may still have it open.
     """
     emptied = {capture.taken.visit for capture in withdrawn}
+    emptied |= {start.entry.id for start in starts if start.event.is_imported}
     if not emptied:
         return emptied
     for event in chain.from_iterable(entry.events for entry in entries):
@@ -712,7 +722,7 @@ def _fold_sprays(setup: Facts) -> tuple[SprayRecord, ...]:
     latest = {spray.fact: spray for spray in setup.all(events.Sprayed)}
     by_day = sorted(latest.values(), key=attrgetter("day"))
     return tuple(
-        SprayRecord(spray.day, spray.product, spray.rate)
+        SprayRecord(spray.day, spray.product, spray.rate, spray.treatments)
         for spray in by_day
         if not spray.is_removed
     )

@@ -4,12 +4,12 @@ These are immutable values. They hold only active events, without undone or repl
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from functools import cached_property
 from itertools import combinations
 from random import Random
-from typing import TypeVar
+from typing import Self, TypeVar
 
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
@@ -22,16 +22,19 @@ from fieldcam.types import (
     Answer,
     ClusterTime,
     EntryId,
+    Group,
     Presence,
     Setting,
     Sighting,
     SizeSource,
     SprayRecord,
     Status,
+    Tree,
     VisitTimes,
     cluster_name,
     is_pause,
 )
+from fieldcam.types.blocks import GROUP_SEPARATOR
 from fieldcam.types.checked_lists import UNTOUCHED, Confirmation, StoredList
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.warps import PixelWarp
@@ -512,6 +515,12 @@ class Scan:
         """Whether its finished sheet is more than a check, and so counts unless its photos do."""
         return self.is_calipered and not self.has_check_sheet
 
+    @cached_property
+    def imported(self) -> events.TableImported | None:
+        """The table that finished its caliper sheet, if any did."""
+        firsts = (sheet.entry.events[0] for sheet in self.facts.select(events.CalipersFinished))
+        return next((first for first in firsts if isinstance(first, events.TableImported)), None)
+
     @property
     def caliper_sheet(self) -> dict[int, Sighting]:
         """The caliper size of each fruitlet by number, or the reason why it has none."""
@@ -553,6 +562,17 @@ class Cluster:
     def captures(self) -> list[Capture]:
         """All of its captures, by date."""
         return [capture for scan in self.scans.values() for capture in scan.captures]
+
+    @property
+    def entry_names(self) -> dict[int, str]:
+        """The names that an imported table gave in place of these numbers of its caliper sheets."""
+        entries = (k for scan in self.scans.values() for k in scan.facts.all(events.CaliperEntry))
+        return {entry.number: entry.name for entry in entries if entry.name}
+
+    @property
+    def fruit_names(self) -> dict[int, str]:
+        """The `entry_names`, unless photos have numbered the fruitlets in their own way."""
+        return {} if self.captures else self.entry_names
 
 
 @dataclass(frozen=True, slots=True)
@@ -675,8 +695,12 @@ class Season:
     """The labels, in order of creation."""
     successors: Mapping[str, str | None]
     """The tree that stands for each removed one, if any does."""
+    treated: Mapping[str, events.TreeTreated]
+    """The treatment and replicate of each tree that has any, by its label."""
     tree_of: Mapping[int, str | None]
     """The tree of each of the block's tags."""
+    cluster_of: Mapping[int, int]
+    """The number of each cluster in the table that it was imported from, by its tag."""
     route: tuple[int, ...]
     """The tags in walking order."""
     is_planned: bool
@@ -728,6 +752,56 @@ class Season:
     def get_settings(self, tree: str | None = None) -> dict[Setting, float]:
         """Return the block's settings, overridden by a tree's own."""
         return {**self.settings.get(None, {}), **self.settings.get(tree, {})}
+
+    def get_tree(self, label: str | None) -> Tree:
+        """Return what is known about a tree, which is nothing if `label` is None."""
+        if label is None:
+            return Tree()
+        stated = self.treated.get(label) or events.TreeTreated(self.block.id, label)
+        settings = self.settings.get(label, {})
+        return Tree(stated.name or label, stated.treatment, stated.replicate, settings)
+
+    def get_treatment(self, tag_id: int | None) -> str:
+        """Return the treatment of a cluster's tree, or "" if it has none."""
+        return "" if tag_id is None else self.get_tree(self.tree_of.get(tag_id)).treatment
+
+    @property
+    def treatments(self) -> list[str]:
+        """The distinct treatments, in the order of their trees."""
+        names = (self.get_tree(label).treatment for label in self.trees)
+        return list(dict.fromkeys(filter(None, names)))
+
+    @property
+    def groups(self) -> list[Group]:
+        """The whole block, or else each treatment, and any clusters without one."""
+        label = self.block.label
+        if not (treatments := self.treatments):
+            return [Group(label, label)]
+        if not all(map(self.get_treatment, self.tree_of)):
+            treatments.append("")
+        return [
+            Group(GROUP_SEPARATOR.join((label, name or "no treatment")), label, name)
+            for name in treatments
+        ]
+
+    def list_sprays(self, treatment: str) -> list[SprayRecord]:
+        """Return a treatment's sprays. One for a treatment that was renamed may be anyone's."""
+        others = set(self.treatments) - {treatment}
+        return [k for k in self.sprays if not (k.treatments and others.issuperset(k.treatments))]
+
+    def until(self, day: date) -> Self:
+        """Return the season without the visits and sprays after a day."""
+        clusters = {}
+        for tag_id, cluster in self.clusters.items():
+            if scans := {on: scan for on, scan in cluster.scans.items() if on <= day}:
+                clusters[tag_id] = replace(cluster, scans=scans)
+        return replace(
+            self,
+            clusters=clusters,
+            visits={on: visit for on, visit in self.visits.items() if on <= day},
+            sprays=tuple(spray for spray in self.sprays if spray.sprayed_on <= day),
+            is_unsprayed=self.is_unsprayed or bool(self.sprays),
+        )
 
     def list_analyzed_with(self, capture: Capture) -> list[Capture]:
         """Return the captures that share a capture's result, also those that were set aside."""

@@ -19,7 +19,7 @@ from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
-from fieldcam.growth.typos import find_season_typos
+from fieldcam.growth.typos import find_season_typos, relabel_typo
 from fieldcam.storage.spreadsheets.blank_sheet import LEGEND
 from fieldcam.storage.spreadsheets.dates import (
     Calendar,
@@ -30,8 +30,9 @@ from fieldcam.storage.spreadsheets.dates import (
     strip_time,
 )
 from fieldcam.storage.spreadsheets.forms import is_entry_time, is_other_event
-from fieldcam.storage.spreadsheets.groups import is_group_heading, select_group
+from fieldcam.storage.spreadsheets.groups import is_group_heading, split_groups
 from fieldcam.storage.spreadsheets.headers import (
+    REPLICATE,
     ROW,
     TREE,
     HeadedTable,
@@ -89,6 +90,7 @@ from fieldcam.storage.spreadsheets.sizes import (
     resolve_cells,
 )
 from fieldcam.storage.spreadsheets.summary import TableSummary, summarize_days, summarize_marks
+from fieldcam.storage.spreadsheets.trees import find_readable_settings, read_settings
 from fieldcam.storage.spreadsheets.typos import format_typo
 from fieldcam.storage.spreadsheets.unnamed import (
     check_unnamed,
@@ -96,7 +98,7 @@ from fieldcam.storage.spreadsheets.unnamed import (
     name_by_size_rank,
     set_aside_unranked,
 )
-from fieldcam.types import BlockRecord
+from fieldcam.types import BlockRecord, Group, Setting
 
 _REMARK_IN_LABEL = re.compile(r"[(*?=]")
 _FIELD_BOOK_FIELD = re.compile(
@@ -130,6 +132,16 @@ class CaliperTable:
         """The measurements with the blank cells filled in."""
         return fill_blanks(self.observed, self.assumptions)[0]
 
+    def until(self, day: date) -> Self:
+        """Return the table as it was read before it had any visit after a day."""
+        cells = tuple(cell for cell in self.cells if cell.day <= day)
+        whole = self.observed
+        record = build_record(whole.name, cells, whole.table.is_numbered, whole.table.impossible)
+        record = replace(record, trees=whole.trees, cluster_of=whole.cluster_of)
+        summary = self.summary and replace(self.summary, days=summarize_days(record))
+        table = replace(self, observed=record, summary=summary, cells=cells)
+        return table.ignore_unread(frozenset())
+
     def ignore_unread(self, contents: Set[str] | None = None) -> Self:
         """Return the table once the user has said that some `LeftOut.contents` don't matter.
 
@@ -156,7 +168,7 @@ def read_calipers(
     assumptions: Assumptions = NO_ASSUMPTIONS,
     by_tag: bool = False,
 ) -> CaliperTable:
-    """Read caliper sizes from a CSV, Excel or OpenDocument file.
+    """Read the caliper sizes of one group from a CSV, Excel or OpenDocument file.
 
     Args:
         path: The file.
@@ -172,23 +184,89 @@ def read_calipers(
         OpenPartsError: If a part of the file needs a role.
         InputError: If the file cannot be used. The message lists every problem with its cell.
     """
-    name = escape_surrogates(path.name)
-    problems = Problems(name)
+    (table,) = read_groups(path, dates, block, roles, assumptions, by_tag, False).values()
+    assert isinstance(table, CaliperTable)  # The error of the only group is raised.
+    return table
+
+
+def read_groups(
+    path: Path,
+    dates: Sequence[date] = (),
+    block: str | None = None,
+    roles: Mapping[str, str] = MappingProxyType({}),
+    assumptions: Assumptions = NO_ASSUMPTIONS,
+    by_tag: bool = False,
+    allows_several: bool = True,
+) -> dict[Group, CaliperTable | InputError]:
+    """Read each group that `block` selects, with the arguments of `read_calipers`.
+
+    A group that cannot be read has its error instead. If none can be read, the first is raised.
+    """
+    name, stem = escape_surrogates(path.name), escape_surrogates(path.stem)
     ledgers = {sheet.title: Ledger(sheet, FALLEN) for sheet in read_sheets(path)}
     given = Roles({**_ignore_beside_tags(ledgers), **roles} if by_tag else roles)
-    tables, group = _select_tables(name, ledgers, given, block, by_tag)
+    tables = _find_tables(name, ledgers, given)
+    groups = split_groups(name, tables, block, by_tag, allows_several)
+    read: dict[Group, CaliperTable | InputError] = {}
+    for group, selected in groups.items():
+        notes = []
+        if by_tag and group.name not in ("", block):
+            notes.append(f"The table's rows of {group.name} are taken to be block {block}.")
+        title = (block if len(groups) == 1 else None) or group.name or stem
+        named = Group(title, group.block or (stem if group.treatment else title), group.treatment)
+        own = {title: ledger.copy() for title, ledger in ledgers.items()}
+        _leave_out_other_rows(tables, selected, own)
+        rows = [_drop_rows(table, partial(is_stray_row, table)) for table in selected]
+        try:
+            read[named] = _read_group(
+                name, named, rows, own, dates, given, assumptions, by_tag, notes
+            )
+        except InputError as error:
+            read[named] = error
+    errors = [error for error in read.values() if isinstance(error, InputError)]
+    if len(errors) == len(read):
+        raise errors[0]
+    unused = () if errors else tuple(given.unused.values())
+    return {
+        group: table if isinstance(table, InputError) else replace(table, unused_roles=unused)
+        for group, table in read.items()
+    }
+
+
+def check_roles(groups: Mapping[Group, CaliperTable | InputError]) -> None:
+    """Raise InputError if a part that the file lacks has a role, which may be mistyped."""
+    for table in groups.values():
+        if isinstance(table, CaliperTable) and table.unused_roles:
+            raise InputError(
+                f"The file has no {' and no '.join(table.unused_roles)}.",
+                "Name each part as it is listed, or leave out its role.",
+            )
+
+
+def _read_group(
+    name: str,
+    group: Group,
+    tables: Sequence[HeadedTable],
+    ledgers: Ledgers,
+    dates: Sequence[date],
+    given: Roles,
+    assumptions: Assumptions,
+    by_tag: bool,
+    notes: list[str],
+) -> CaliperTable:
+    """Read the rows of one group of the file `name`, and add to the `notes` about it."""
+    problems = Problems(name)
     cells = []
-    notes = []
+    settings: dict[str, Mapping[Setting, float]] = {}
     if by_tag:
         tables = [name_fruit_by_row(table) for table in tables]
-        if group not in (None, block):
-            notes.append(f"The table's rows of {group} are taken to be block {block}.")
     questions = Problems(name)
     for table in tables:
         parsed: list[CaliperCell] = []
         with problems.collect():
             parsed, note = parse_cells(table, dates, given, problems)
             notes.append(note)
+            settings.update({} if by_tag else read_settings(table, find_readable_settings(table)))
         with problems.collect():
             cells += _account_for(table, parsed, ledgers[table.sheet.title], given, questions)
     read_mm = Counter(cell.size.diameter_mm for cell in cells)
@@ -200,10 +278,11 @@ def read_calipers(
         *(text for table in tables for text in (table.sheet.title or "", *table.titles)),
     ]
     calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
-    sizes, tree_notes = resolve_cells(cells, _correct_dates(calendar, given, problems))
+    corrected = _correct_dates(calendar, given, problems)
+    sizes, trees, tree_notes = resolve_cells(cells, corrected, settings)
     impossible = tuple(fruit.location for fruit in sizes if is_impossible(fruit.diameter_mm))
-    numbered, renumbering = make_clusters_unique(name, check_sizes(name, sizes, problems), problems)
-    if by_tag and renumbering:
+    numbered, cluster_of = make_clusters_unique(check_sizes(name, sizes, problems), problems)
+    if by_tag and cluster_of:
         raise InputError(
             f"In {name}, the cluster numbers restart on each tree, so they are not tags.",
             "Add a column named `tag` with the number on each cluster's tag.",
@@ -226,15 +305,19 @@ def read_calipers(
         notes.append(note)
     if not named:
         problems.raise_if_any()
-    title = block or group or escape_surrogates(path.stem)
-    record = build_record(title, named, all(fruit.fruit for fruit in numbered), impossible)
+    record = build_record(group.name, named, all(fruit.fruit for fruit in numbered), impossible)
+    trees = {label: replace(tree, treatment=group.treatment) for label, tree in trees.items()}
+    record = replace(record, trees=trees, cluster_of=cluster_of)
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
-        problems.add(*(InputError(format_typo(typo)) for typo in find_season_typos(record)))
+        typos = (relabel_typo(typo, record) for typo in find_season_typos(record))
+        problems.add(*(InputError(format_typo(typo)) for typo in typos))
         listed = impossible[:MAX_PER_PART]  # In another unit, every size is impossible.
         problems.add(*(InputError(f"{name}: no fruitlet has this size.") for name in listed))
     problems.raise_if_any()
-    notes += [*calendar.notes, *tree_notes, renumbering, *_collect_notes(name, numbered)]
+    notes += [*calendar.notes, *tree_notes, *_collect_notes(name, numbered)]
+    if any(tree.settings for tree in trees.values()):
+        notes.append("A bloom count or trunk size in the table is used for its tree.")
     marks = ((k.cluster, k.fruit, k.day, k.text) for k in named if k.text and not k.diameter_mm)
     parts = [part for ledger in ledgers.values() for part in ledger.left_out]
     parts += check_fruit_numbers(named)
@@ -243,14 +326,8 @@ def read_calipers(
         summarize_marks(record, marks),
         tuple(sorted(parts, key=lambda omission: not omission.is_prominent)),
     )
-    read = CaliperTable(
-        record,
-        tuple(dict.fromkeys(filter(None, notes))),
-        assumptions,
-        summary,
-        tuple(given.unused.values()),
-        tuple(named),
-    )
+    distinct_notes = tuple(dict.fromkeys(filter(None, notes)))
+    read = CaliperTable(record, distinct_notes, assumptions, summary, cells=tuple(named))
     return read.ignore_unread(frozenset())
 
 
@@ -314,10 +391,8 @@ def _prepare_for_trial(sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], s
     return cleaned, f"Fruit names are missing or change between visits at these tags: {tags}."
 
 
-def _select_tables(
-    name: str, ledgers: Ledgers, roles: Roles, block: str | None, by_tag: bool
-) -> tuple[list[HeadedTable], str | None]:
-    """Return the tables with only the rows to read, and the block's name if the file has one."""
+def _find_tables(name: str, ledgers: Ledgers, roles: Roles) -> list[HeadedTable]:
+    """Return the caliper table of each sheet that has one."""
     filled = [ledger.sheet for ledger in ledgers.values() if ledger.sheet.rows]
     if not filled:
         raise InputError(f"{name} is empty.")
@@ -340,8 +415,12 @@ def _select_tables(
             f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
         )
     dated = [table for table in found if has_dates(table)] or found
-    tables = [_drop_ignored(table, ledgers[table.sheet.title], roles) for table in dated]
-    selected, group = select_group(name, tables, block, by_tag)
+    return [_drop_ignored(table, ledgers[table.sheet.title], roles) for table in dated]
+
+
+def _leave_out_other_rows(
+    tables: Sequence[HeadedTable], selected: Sequence[HeadedTable], ledgers: Ledgers
+) -> None:
     kept = {(table.sheet.title, row.number) for table in selected for row in table.rows}
     for table in tables:
         ledger = ledgers[table.sheet.title]
@@ -350,7 +429,6 @@ def _select_tables(
         cells = [cell for cell in ledger.find(others) if cell[1] in table.columns.values()]
         cells = ledger.find() if len(others) == len(table.rows) else cells
         ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Omission.OTHER_BLOCK)
-    return [_drop_rows(table, partial(is_stray_row, table)) for table in selected], group
 
 
 def _drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTable:
@@ -375,7 +453,9 @@ def _drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTab
     labels = {
         index
         for index, name in enumerate(table.names)
-        if name in (*ROW, *TREE, *DATE) or is_group_heading(name) or (index, name) == (0, "")
+        if name in (*ROW, *TREE, *REPLICATE, *DATE)
+        or is_group_heading(name)
+        or (index, name) == (0, "")
     }
     dropped = ignored | find_summary_rows(table, labels)
     return _drop_rows(table, lambda row: row.number in dropped or get_other_trait(row))
@@ -459,7 +539,7 @@ def _check_other_dates(
 
 
 def _label_size(cell: CaliperCell) -> SizeLabels:
-    tree = cell.tree.row, cell.tree.tree
+    tree = cell.tree.replicate, cell.tree.row, cell.tree.tree
     day = strip_time(cell.day.text)
     cluster = tree, cell.cluster
     return SizeLabels(

@@ -1,4 +1,4 @@
-"""Selecting one block from a file that holds several varieties, blocks or treatments.
+"""Dividing a file that holds several varieties, blocks or treatments into its groups.
 
 The growth model compares each fruitlet with the fastest ones of its own block. Pooling a slow
 variety with a fast one predicts that most of the slow one will drop, so groups are never pooled.
@@ -13,6 +13,7 @@ from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.storage.spreadsheets.dates import is_date_like, strip_time
 from fieldcam.storage.spreadsheets.headers import (
+    REPLICATE,
     ROW,
     TREE,
     FillRule,
@@ -22,8 +23,12 @@ from fieldcam.storage.spreadsheets.headers import (
 )
 from fieldcam.storage.spreadsheets.layouts import CLUSTER, DATE, is_known_column, visit_columns
 from fieldcam.storage.spreadsheets.sheets import normalize_label
+from fieldcam.storage.spreadsheets.trees import is_treatment_heading
+from fieldcam.types.blocks import GROUP_SEPARATOR, Group
 
 MAX_LISTED_GROUPS = 30
+MAX_GROUPS = 200
+"""More groups than this come from a column that names something smaller than a tree."""
 _GROUP_COLUMN = re.compile(
     r"(?:(?:apple|orchard|spray|thinning)_)?"
     r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|thinner|group"
@@ -31,17 +36,20 @@ _GROUP_COLUMN = re.compile(
 )
 _PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|page|visit|week|day|date|measurement)\W*\d+", re.I)
 """Sheet titles that divide one block, such as "Tree 3"."""
-_SEPARATOR = " / "
 _UNNAMED = "(blank)"
 
-Group = tuple[tuple[str, str], ...]
+Labels = tuple[tuple[str, str], ...]
 """Pairs of column heading (or "sheet") and value."""
 
 
-def select_group(
-    file_name: str, tables: Sequence[HeadedTable], wanted: str | None, by_tag: bool = False
-) -> tuple[list[HeadedTable], str | None]:
-    """Keep only the rows of one block.
+def split_groups(
+    file_name: str,
+    tables: Sequence[HeadedTable],
+    wanted: str | None,
+    by_tag: bool = False,
+    allows_several: bool = False,
+) -> dict[Group, list[HeadedTable]]:
+    """Divide the rows that `wanted` selects into groups.
 
     Args:
         file_name: The file's name, for messages.
@@ -49,42 +57,54 @@ def select_group(
         wanted: The value of `--block`: a value in a column such as "block", "variety" or
             "treatment", a sheet title, or several of these joined by "/".
         by_tag: Whether tags identify the clusters. All groups that `wanted` matches are then
-            kept, or all groups if it matches none.
+            kept as one, or all groups if it matches none.
+        allows_several: Whether more than one group may be selected.
 
     Returns:
-        The tables with only that block's rows, and the block's name if the file gives one.
+        The tables with only each group's rows. A name that the file does not give is empty.
 
     Raises:
-        InputError: If `wanted` does not select exactly one group. The message lists the groups.
+        SeveralGroupsError: If `wanted` selects no group, or too many. The message lists them.
     """
     tables = [_with_section_column(table, wanted) for table in tables]
     row_groups = [
         list(_row_groups(table, sheet_group, wanted))
         for table, sheet_group in zip(tables, _sheet_groups(tables), strict=True)
     ]
-    groups = {_key(group): group for of_row in row_groups for group in of_row}
-    if not groups:
-        return list(tables), None
-    distinct = list(groups.values())
+    keys = {group: _key(group) for of_rows in row_groups for group in dict.fromkeys(of_rows)}
+    if not keys:
+        return {Group("", ""): list(tables)}
+    distinct = list({key: group for group, key in keys.items()}.values())
+
+    def select(*chosen: Labels) -> list[HeadedTable]:
+        kept = set(map(_key, chosen))
+        selected = []
+        for table, of_rows in zip(tables, row_groups, strict=True):
+            pairs = zip(table.rows, of_rows, strict=True)
+            if rows := tuple(row for row, group in pairs if keys[group] in kept):
+                selected.append(replace(table, rows=rows))
+        return selected
+
+    chosen: Sequence[Labels]
     if by_tag:
         chosen = _matches(distinct, wanted or "") or distinct
         _check_tags_are_unique(file_name, tables, row_groups, chosen)
-    else:
-        chosen = [_choose(file_name, distinct, wanted)]
-    keys = set(map(_key, chosen))
-    selected = []
-    for table, of_rows in zip(tables, row_groups, strict=True):
-        pairs = zip(table.rows, of_rows, strict=True)
-        if rows := tuple(row for row, group in pairs if _key(group) in keys):
-            selected.append(replace(table, rows=rows))
-    return selected, ", ".join(map(_label, chosen)) or None
+        return {Group(", ".join(map(_label, chosen)), ""): select(*chosen)}
+    chosen = _choose(file_name, distinct, wanted, MAX_GROUPS if allows_several else 1)
+    return {_describe(group, len(chosen) > 1): select(group) for group in chosen}
+
+
+def _describe(group: Labels, needs_name: bool) -> Group:
+    treatment = tuple(item for item in group if is_treatment_heading(item[0]))
+    block = tuple(item for item in group if item not in treatment)
+    return Group(_label(group) or _UNNAMED * needs_name, _label(block), _label(treatment))
 
 
 def _check_tags_are_unique(
     file_name: str,
     tables: Sequence[HeadedTable],
-    row_groups: Sequence[Sequence[Group]],
-    chosen: Sequence[Group],
+    row_groups: Sequence[Sequence[Labels]],
+    chosen: Sequence[Labels],
 ) -> None:
     """Raise InputError if a tag occurs in two of the chosen groups."""
     labels = {_key(group): _label(group) or _UNNAMED for group in chosen}
@@ -101,16 +121,18 @@ def _check_tags_are_unique(
                 )
 
 
-def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Group:
-    """Return the one group of rows that `--block` selects, or raise InputError.
+def _choose(
+    file_name: str, groups: Sequence[Labels], wanted: str | None, most: int
+) -> Sequence[Labels]:
+    """Return the groups that `--block` selects, or raise InputError for none or over `most`.
 
     A file's only group is also chosen if `wanted` does not match, unless a block column names it.
     """
     matches = groups if wanted is None else _matches(groups, wanted)
-    if len(matches) == 1:
-        return matches[0]
+    if 0 < len(matches) <= most:
+        return matches
     if len(groups) == 1 and not any("block" in heading for heading, _ in groups[0]):
-        return groups[0]  # The file does not name its block, so `--block` does.
+        return groups  # The file does not name its block, so `--block` does.
     labels = tuple(_label(group) or _UNNAMED for group in matches or groups)
     listed = [f'"{label}"' for label in labels]
     names = ", ".join(listed[:MAX_LISTED_GROUPS]) + (", ..." if listed[MAX_LISTED_GROUPS:] else "")
@@ -126,7 +148,7 @@ def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Grou
     raise SeveralGroupsError(f"{message} {names}.", hint, labels)
 
 
-def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
+def _matches(groups: Sequence[Labels], wanted: str) -> list[Labels]:
     """Return the groups whose label equals `wanted`, or else that contain all its parts."""
     whole = _fold(wanted)
     parts = {_fold(part) for part in wanted.split("/")}
@@ -142,8 +164,8 @@ def _with_section_column(table: HeadedTable, wanted: str | None) -> HeadedTable:
 
     def title(row: TableRow) -> str:
         first, *others = (text for name, text in row.cells.items() if name in table.names)
-        is_name = any(map(str.isalpha, first)) and not is_date_like(first)
-        return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
+        is_name = not any(others) and any(map(str.isalpha, first)) and not is_date_like(first)
+        return first if is_name and not _PART_OF_BLOCK.fullmatch(first) else ""
 
     names = list(map(title, table.rows))
     section = table.titles[-1] if table.titles else ""
@@ -165,18 +187,21 @@ def is_group_heading(name: str) -> bool:
 
 def _is_group_column(table: HeadedTable, name: str, wanted: str | None) -> bool:
     """Return True if a column's heading, or the user's choice, says that it separates blocks."""
-    if is_known_column(name) or name in (*ROW, *TREE):
+    if is_known_column(name) or name in (*ROW, *TREE, *REPLICATE):
         return False
-    values = [_fold(row.cells[name]) for row in table.rows]
+    values = [row.cells[name] for row in table.rows]
+    folded = {text: _fold(text) for text in set(values)}
     if is_group_heading(name) and name.startswith("plot"):
         # Field Book calls each fruitlet or cluster a plot.
         keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
         clusters = (tuple(map(row.cells.get, keys)) for row in fill_down(table, FillRule(keys))[0])
-        return len(set(zip(clusters, values, strict=True))) > len(set(values))
-    return is_group_heading(name) or (wanted is not None and _fold(wanted) in values)
+        return len(set(zip(clusters, map(folded.get, values), strict=True))) > len(
+            set(folded.values())
+        )
+    return is_group_heading(name) or (wanted is not None and _fold(wanted) in folded.values())
 
 
-def _row_groups(table: HeadedTable, sheet_group: Group, wanted: str | None) -> Iterator[Group]:
+def _row_groups(table: HeadedTable, sheet_group: Labels, wanted: str | None) -> Iterator[Labels]:
     """Yield the group of each row; an empty cell repeats the one above, as in merged cells."""
     values = {name: _UNNAMED for name in table.columns if _is_group_column(table, name, wanted)}
     for row in table.rows:
@@ -184,7 +209,7 @@ def _row_groups(table: HeadedTable, sheet_group: Group, wanted: str | None) -> I
         yield (*sheet_group, *(item for item in values.items() if item[1] != _UNNAMED))
 
 
-def _sheet_groups(tables: Sequence[HeadedTable]) -> list[Group]:
+def _sheet_groups(tables: Sequence[HeadedTable]) -> list[Labels]:
     """Return the group, such as a block or variety, that each sheet's title stands for.
 
     Titles are not used if the sheets are visits or trees of one block.
@@ -221,11 +246,11 @@ def _without_date(title: str) -> str:
     return normalize_name(title)
 
 
-def _label(group: Group) -> str:
-    return _SEPARATOR.join(dict.fromkeys(value for _, value in group))
+def _label(group: Labels) -> str:
+    return GROUP_SEPARATOR.join(dict.fromkeys(value for _, value in group))
 
 
-def _key(group: Group) -> tuple[str, ...]:
+def _key(group: Labels) -> tuple[str, ...]:
     """Return a group's values normalized for comparison, ignoring case and spacing."""
     return tuple(_fold(value) for _, value in group)
 

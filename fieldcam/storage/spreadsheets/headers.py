@@ -7,6 +7,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 from fieldcam._util.limits import MAX_NAME_CHARS, MAX_TITLE_ROWS
 from fieldcam._util.text import normalize_name
@@ -36,6 +37,9 @@ IsHeading = Callable[[Sequence[str]], bool]
 """A predicate on the normalized names from `column_names`."""
 ROW = ("row", "tree_row", "row_id")
 TREE = ("tree", "tree_id")
+REPLICATE = ("replicate", "rep", "rep.", "replication", "replicate_id", "rep_id")
+UNKNOWN_WORDS = frozenset({"", "na", "n/a", "nan", "#n/a", "-", ".", "?"})
+"""What stands for an unknown replicate, bloom count or trunk size, in lowercase."""
 _NAME_PART = re.compile(r"\d+|[^\W\d_]+|[^\s_.:#/-]")
 """A number, a word or a sign in the name of a tree or a row. The separators don't matter."""
 _NAME_PREFIXES = frozenset({"tree", "row", "no", "nr", "number"})
@@ -143,6 +147,7 @@ def column_names(cells: Sequence[str]) -> list[str]:
     return [_column_name(cell) for cell in cells]
 
 
+@lru_cache(maxsize=4096)
 def _column_name(cell: str) -> str:
     """Normalize one header to lowercase with underscores, keeping units other than mm."""
     written = cell.lower().strip()
@@ -334,13 +339,17 @@ class TreeRef:
     row: str
     """The orchard row, or empty if the table has none."""
     tree: str
+    replicate: str = ""
+    treatment: str = ""
 
 
 def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
-    """Read the tree from the `row` and `tree` columns, where they exist."""
-    columns = (table.column(names) for names in (ROW, TREE))
+    """Read a row's tree. In a table without trees, each replicate stands for one."""
+    columns = (table.column(names) for names in (ROW, TREE, REPLICATE))
     labels = (normalize_label(row.name(column)) if column else "" for column in columns)
-    return TreeRef(row.location, *labels)
+    orchard_row, tree, replicate = labels
+    replicate = "" if replicate.lower() in UNKNOWN_WORDS else replicate
+    return TreeRef(row.location, orchard_row, tree or replicate, replicate)
 
 
 def unify_spellings(trees: Sequence[TreeRef]) -> tuple[list[TreeRef], str]:
@@ -353,7 +362,9 @@ def unify_spellings(trees: Sequence[TreeRef]) -> tuple[list[TreeRef], str]:
         for written, chosen in names.items()
         if written != chosen
     ]
-    unified = [TreeRef(ref.location, row_names[ref.row], tree_names[ref.tree]) for ref in trees]
+    unified = list(trees)
+    if changes:
+        unified = [replace(k, row=row_names[k.row], tree=tree_names[k.tree]) for k in trees]
     listed = ", ".join(changes[:MAX_PER_PART]) + (", and so on" if changes[MAX_PER_PART:] else "")
     return unified, f"Some names are spelled in several ways: {listed}." if changes else ""
 

@@ -19,6 +19,7 @@ from fieldcam.errors import InputError, MissingDatesError
 from fieldcam.storage.spreadsheets.dates import DateCell, is_date_like
 from fieldcam.storage.spreadsheets.forms import is_circumstance, is_person, is_visit_date
 from fieldcam.storage.spreadsheets.headers import (
+    REPLICATE,
     ROW,
     TREE,
     UNITS,
@@ -53,6 +54,7 @@ from fieldcam.storage.spreadsheets.sheets import (
     parse_whole_number,
     quote,
 )
+from fieldcam.storage.spreadsheets.trees import find_readable_settings, name_trial_columns
 from fieldcam.types import Presence, SizeSource, normalize_fruit_name
 
 CLUSTER = (
@@ -218,6 +220,10 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> HeadedTable | None:
         special = {IGNORE: "", LATERAL: f"{LATERAL}{100 + index}"}
         names[index] = special.get(role, column_names([role])[0])
     names = _name_instrument_column(table, _name_date_column(table, names))
+    if is_field_book(table):  # Its `rep` numbers the repeated observations of a trait.
+        names = ["number" if name == "rep" else name for name in names]
+    else:
+        names = name_trial_columns(table, names)
     if tuple(names) != table.names:
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not _is_heading(table.names):
@@ -410,9 +416,9 @@ def _parse_cluster(text: str) -> int | None:
 
 def list_label_columns(table: HeadedTable) -> list[str]:
     """Return the columns that say whose size a row holds, and how it was measured."""
-    keys = (ROW, TREE, CLUSTER, FRUIT, _TRAIT, () if visit_columns(table) else DATE)
+    keys = (REPLICATE, ROW, TREE, CLUSTER, FRUIT, _TRAIT, () if visit_columns(table) else DATE)
     exported = (name for name in table.columns if _is_exported(name))
-    return [*filter(None, map(table.column, keys)), *exported]
+    return [*filter(None, map(table.column, keys)), *find_readable_settings(table), *exported]
 
 
 def list_size_columns(table: HeadedTable) -> list[str]:
@@ -591,7 +597,7 @@ def parse_cells(
             if tag is None and not any(text for _, text, _, _ in sizes):
                 continue  # The row only names the tree or the date of those below.
             tag = row.integer(cluster, "cluster") if tag is None else tag
-            if sheet_tree and not tree.tree:
+            if sheet_tree and not row.cells.get(table.column(TREE) or ""):
                 tree = replace(tree, tree=normalize_label(sheet_tree))
             cells += [_make_cell(row, tree, tag, instrument, *size) for size in sizes]
     return cells, merged
@@ -620,7 +626,7 @@ def has_dates(table: HeadedTable) -> bool:
 
 def _fill_rows(table: HeadedTable, cluster: str) -> tuple[list[TableRow], str]:
     """Fill empty row, tree, cluster and date cells from above; return rows and a note."""
-    whole = [name for name in (table.column(ROW), table.column(TREE), cluster) if name]
+    whole = [*filter(None, map(table.column, (REPLICATE, ROW, TREE))), cluster]
     dates = table.column(DATE)
     return fill_down(table, FillRule(whole, [dates] if dates else [], table.column(FRUIT)))
 

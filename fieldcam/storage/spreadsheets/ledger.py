@@ -177,6 +177,14 @@ class Ledger:
             row.number: {k: text for k, text in enumerate(row.cells) if text} for row in sheet.rows
         }
 
+    def copy(self) -> "Ledger":
+        """Return an independent ledger with the same open cells."""
+        copied = Ledger(replace(self.sheet, rows=()), self.marks)
+        copied.sheet = self.sheet
+        copied.left_out = list(self.left_out)
+        copied._open = {number: dict(cells) for number, cells in self._open.items()}
+        return copied
+
     def claim(self, cells: Iterable[Address]) -> list[str]:
         """Record that cells were read, and return the texts of those that were still open."""
         return list(filter(None, (self._open[number].pop(index, "") for number, index in cells)))

@@ -48,7 +48,7 @@ def build_record(
     if len(sources) > 1:
         sightings = _name_instruments(sightings, by_fruit)
     source = max(sources, key=sources.__getitem__, default=SizeSource.CALIPERS)
-    return replace(_assemble(name, sightings), source=source, tree_of=trees, table=table)
+    return replace(assemble_record(name, sightings), source=source, tree_of=trees, table=table)
 
 
 def _name_instruments(
@@ -86,7 +86,7 @@ def _read_sizes(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sighting
         }
         for fruit, cells in by_fruit.items()
     }
-    visits = group_visits(_assemble("", sightings))
+    visits = group_visits(assemble_record("", sightings))
     endings = {
         fruit: _find_ending(cells, max(sightings[fruit], default=date.min), visits)
         for fruit, cells in by_fruit.items()
@@ -129,7 +129,7 @@ def _find_ending(
     return [cells[day] for day in sorted(days & cells.keys())]
 
 
-def _assemble(name: str, sightings: Sightings) -> BlockRecord:
+def assemble_record(name: str, sightings: Sightings) -> BlockRecord:
     """Build a block in which a cluster was visited whenever any of its fruitlets was judged."""
     visited: dict[date, set[int]] = {}
     fruitlets = []

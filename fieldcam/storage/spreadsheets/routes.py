@@ -1,8 +1,8 @@
 """Reading of a planned route from a table of `tree` and `tag` in walking order.
 
 The table can be a workbook or a CSV file with any separator, and may have a title above its header.
-Other columns are ignored, an empty tree repeats the one above, and a two-column table needs no
-header.
+An empty tree repeats the one above, and a two-column table needs no header. `trees.py` reads the
+columns of a trial, and any others are ignored.
 """
 
 from collections.abc import Sequence
@@ -11,6 +11,7 @@ from pathlib import Path
 
 from fieldcam.errors import InputError
 from fieldcam.storage.spreadsheets.headers import (
+    REPLICATE,
     ROW,
     TREE,
     FillRule,
@@ -20,13 +21,18 @@ from fieldcam.storage.spreadsheets.headers import (
     build_table,
     fill_down,
     find_table,
-    make_tree_names,
     parse_tree,
-    unify_spellings,
 )
 from fieldcam.storage.spreadsheets.layouts import find_summary_rows
 from fieldcam.storage.spreadsheets.readers import read_sheets
 from fieldcam.storage.spreadsheets.sheets import Problems, parse_whole_number
+from fieldcam.storage.spreadsheets.trees import (
+    find_setting_columns,
+    is_treatment_heading,
+    name_trees,
+    name_trial_columns,
+    read_settings,
+)
 from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
 
 TAG = ("tag", "tag_id", "cluster")
@@ -36,10 +42,14 @@ _COLUMNS_HINT = "It needs the columns tree and tag, in walking order."
 def read_route(path: Path) -> PlannedRoute:
     """Read a route, raising InputError with the location of any problem."""
     table = _find_route_table(path)
+    table = build_table(
+        table.sheet, table.header.start, len(table.header), name_trial_columns(table, table.names)
+    )
     problems = Problems(path.name)
     problems.add(*table.bad_rows)
     problems.raise_if_any()
-    columns = [name for name in (table.column(ROW), table.column(TREE)) if name]
+    treatments = list(filter(is_treatment_heading, table.columns))
+    columns = list(filter(None, map(table.column, (ROW, TREE, treatments, REPLICATE))))
     totals = find_summary_rows(table, {table.columns[name] for name in columns})
     left_out = [
         f"{row.location} is a total, and was left out."
@@ -50,15 +60,19 @@ def read_route(path: Path) -> PlannedRoute:
     rows, merged = fill_down(table, FillRule(columns))
     if not rows:
         raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
-    trees, respelled = unify_spellings([parse_tree(table, row) for row in rows])
-    if unnamed := next((ref for ref in trees if not ref.tree), None):
+    refs = [parse_tree(table, row) for row in rows]
+    if unnamed := next((ref for ref in refs if not ref.tree), None):
         raise InputError(f"{unnamed.location}: the tree is missing.")
-    if not any(ref.row for ref in trees):
-        _check_trees_contiguous(trees)
-    names, renamed = make_tree_names(trees)
+    if treatment := table.column(treatments):
+        spellings = {row.name(treatment).casefold(): row.name(treatment) for row in reversed(rows)}
+        spelled = (spellings[row.name(treatment).casefold()] for row in rows)
+        refs = [replace(ref, treatment=name) for ref, name in zip(refs, spelled, strict=True)]
+    labels, trees, notes = name_trees(refs, read_settings(table, find_setting_columns(table)))
+    if not any(ref.row for ref in refs):
+        _check_trees_contiguous([replace(ref, tree=k) for ref, k in zip(refs, labels, strict=True)])
     tags = _parse_tags(table, rows)
-    stops = tuple(PlannedStop(name, tag) for name, tag in zip(names, tags, strict=True))
-    return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, respelled, renamed))))
+    stops = tuple(PlannedStop(label, tag) for label, tag in zip(labels, tags, strict=True))
+    return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, *notes))), trees)
 
 
 def _find_route_table(path: Path) -> HeadedTable:
@@ -80,7 +94,8 @@ def _find_route_table(path: Path) -> HeadedTable:
 
 
 def _is_heading(names: Sequence[str]) -> bool:
-    return any(name in TREE for name in names) and any(name in TAG for name in names)
+    has_trees = any(name in (*TREE, *REPLICATE) or is_treatment_heading(name) for name in names)
+    return has_trees and any(name in TAG for name in names)
 
 
 def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:

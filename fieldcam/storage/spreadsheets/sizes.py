@@ -9,10 +9,10 @@ from fieldcam._util.limits import MAX_FRUITS
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.storage.spreadsheets.dates import Calendar
-from fieldcam.storage.spreadsheets.headers import make_tree_names, unify_spellings
 from fieldcam.storage.spreadsheets.layouts import CaliperCell, Placeholder
 from fieldcam.storage.spreadsheets.sheets import Problems, make_table_size_error
-from fieldcam.types import Presence, SizeSource
+from fieldcam.storage.spreadsheets.trees import RowSettings, name_trees
+from fieldcam.types import Presence, SizeSource, Tree
 
 STRAY_FRACTION = 0.01
 """A date with at most this fraction of the fullest date's sizes is probably mistyped."""
@@ -45,12 +45,11 @@ class FruitOnDay:
 
 
 def resolve_cells(
-    cells: Sequence[CaliperCell], calendar: Calendar
-) -> tuple[list[FruitOnDay], list[str]]:
-    """Resolve the dates and tree names of the cells, and return notes on the tree names."""
+    cells: Sequence[CaliperCell], calendar: Calendar, settings: RowSettings
+) -> tuple[list[FruitOnDay], dict[str, Tree], list[str]]:
+    """Resolve the dates and trees of the cells. Also return the trees, and notes on their names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
-    refs, respelled = unify_spellings([cell.tree for cell in cells])
-    trees, renamed = make_tree_names(refs)
+    trees, described, notes = name_trees([cell.tree for cell in cells], settings)
     if any(cell.code for cell in cells):
         cells = _apply_codes(cells, trees, calendar)
     sizes = [
@@ -69,7 +68,7 @@ def resolve_cells(
         )
         for cell, tree in zip(cells, trees, strict=True)
     ]
-    return sizes, [respelled, renamed]
+    return sizes, described, notes
 
 
 def _apply_codes(
@@ -181,9 +180,9 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
 
 
 def make_clusters_unique(
-    name: str, sizes: Sequence[FruitOnDay], problems: Problems
-) -> tuple[list[FruitOnDay], str]:
-    """Give clusters unique numbers if each tree numbers its own, and return a note that says so.
+    sizes: Sequence[FruitOnDay], problems: Problems
+) -> tuple[list[FruitOnDay], dict[int, int]]:
+    """Give clusters unique numbers if each tree numbers its own, and return their own by those.
 
     If only a few cluster numbers occur on two trees, each is recorded as a problem instead.
     """
@@ -192,9 +191,9 @@ def make_clusters_unique(
         trees.setdefault(fruit.cluster, {}).setdefault(fruit.tree, fruit.location)
     twice = {cluster: locations for cluster, locations in trees.items() if len(locations) > 1}
     if not twice:
-        return list(sizes), ""
+        return list(sizes), {}
     if 2 * len(twice) > len(trees) > 1:
-        return _renumber_clusters(name, sizes)
+        return _renumber_clusters(sizes)
     for cluster, locations in twice.items():
         (one, there), (other, here), *_ = locations.items()
         problems.add(
@@ -203,21 +202,15 @@ def make_clusters_unique(
                 f" {one or '(unnamed)'} in {shorten_location(there, here)}. Were tags swapped?"
             )
         )
-    return list(sizes), ""
+    return list(sizes), {}
 
 
-def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
-    """Make cluster numbers unique with a prefix per tree; return the sizes and a note."""
+def _renumber_clusters(sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], dict[int, int]]:
     order = list(dict.fromkeys(fruit.tree for fruit in sizes))
     width = 10 ** len(str(max(fruit.cluster for fruit in sizes)))
     numbers = {tree: location * width for location, tree in enumerate(order, start=1)}
-    first = sizes[0]
-    note = (
-        f"In {name}, the cluster numbers restart on each tree, so cluster {first.cluster}"
-        f" of tree {first.tree} was renamed {numbers[first.tree] + first.cluster}, and so"
-        " on."
-    )
-    return [replace(fruit, cluster=numbers[fruit.tree] + fruit.cluster) for fruit in sizes], note
+    renumbered = [replace(fruit, cluster=numbers[fruit.tree] + fruit.cluster) for fruit in sizes]
+    return renumbered, {fruit.cluster: fruit.cluster % width for fruit in renumbered}
 
 
 def shorten_location(location: str, here: str) -> str:

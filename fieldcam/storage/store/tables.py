@@ -34,14 +34,15 @@ _StampedRoute = tuple[str, tuple[int, ...], tuple[date, ...]]
 
 def _declare(**columns: type) -> dict[str, type]:
     block = {"block": str, "orchard": str, "variety": str, "season": int, "date": str}
-    return block | columns | {"block_id": str}
+    trial = {"treatment": str, "replicate": str} if "tree" in columns else {}
+    return block | columns | trial | {"block_id": str}
 
 
 TABLES = {
     "fruitlets": _declare(
         tree=str, tag=int, number=int, state=str, diameter_mm=float, sd_mm=float,
         rate_mm_per_day=float, measured_by=str,
-        match_confidence=float, found_as=int, answer=str,
+        match_confidence=float, found_as=int, answer=str, cluster=int, fruit=str,
     ),
     "detections": _declare(
         tree=str, tag=int, view=int, number=int, diameter_mm=float, sd_mm=float, is_struck=bool,
@@ -72,6 +73,7 @@ _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 
 def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
+    names = season.get_cluster(tag_id).fruit_names
     for day, scan_list in season.load_lists(tag_id).by_day.items():
         for row in scan_list.fruitlets:
             yield _locate(season, day, tag_id) | {
@@ -84,6 +86,8 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
                 "match_confidence": row.confidence if row.before and row.refs else None,
                 "found_as": row.found_as,
                 "answer": row.answer and row.answer.value,
+                "cluster": season.cluster_of.get(tag_id, tag_id),
+                "fruit": names.get(row.number, str(row.number)),
             }
 
 
@@ -171,7 +175,7 @@ def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
 
 def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
     row = _locate(season, visit.day, None)
-    del row["tree"], row["tag"]
+    del row["tree"], row["tag"], row["treatment"], row["replicate"]
     return row | {
         "clusters": season.count_known_scans(visit.day),
         "captures": len(visit.captures),
@@ -181,13 +185,16 @@ def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
 
 def _locate(season: StoredSeason, day: date, tag_id: int | None) -> Row:
     block = season.block
+    tree = season.get_tree(None if tag_id is None else season.tree_of.get(tag_id))
     return {
         "block": block.name,
         "orchard": block.orchard,
         "variety": block.variety,
         "season": block.season or None,
         "date": day.isoformat(),
-        "tree": None if tag_id is None else season.tree_of.get(tag_id),
+        "tree": tree.name or None,
+        "treatment": tree.treatment or None,
+        "replicate": tree.replicate or None,
         "tag": tag_id,
         "block_id": block.id,
     }
@@ -214,6 +221,17 @@ def update_tables(
         while (stamp := _compute_stamp(store, block)) != tried and not is_canceled():
             _update_block(store, block, stamp, is_canceled)
             tried = stamp
+
+
+def update_tables_at_once(store: Store) -> None:
+    """Bring the tables up to date after an import, without two disk syncs for each cluster."""
+    blocks = store.load_catalog().blocks
+    store.transact(_prepare, store.database, [block.id for block in blocks])
+    done = {row["name"]: row["value"] for row in store.journal.query("SELECT * FROM progress")}
+    for block in blocks:
+        if _compute_stamp(store, block) != done.get(block.id):
+            store.transact(store.save_lists, store.load_season(block.id))
+            store.transact(_update_block, store, block, _compute_stamp(store, block), bool)
 
 
 def load_route(store: Store, block: Block) -> tuple[tuple[int, ...], tuple[date, ...]]:
@@ -304,7 +322,12 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
 def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[Capture]) -> str:
     lists = None
     if tag_id is not None:
-        lists = dump_json(season.load_lists(tag_id).stored), season.tree_of.get(tag_id)
+        place = _locate(season, date.min, tag_id), season.cluster_of.get(tag_id)
+        lists = (
+            dump_json(season.load_lists(tag_id).stored),
+            place,
+            season.get_cluster(tag_id).fruit_names,
+        )
     stated = [(c.day, [statement.entry.id for statement in c.facts.statements]) for c in captures]
     return _hash(season.block, lists, stated, get_code_version())
 

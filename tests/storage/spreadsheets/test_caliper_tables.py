@@ -366,10 +366,7 @@ def test_cluster_numbers_may_restart_on_each_tree(tmp_path: Path) -> None:
     rows = [f"{tree},{cluster},1,8.0,9.0" for tree in (1, 2) for cluster in (1, 2, 3)]
     found = read(tmp_path, WIDE.splitlines()[0] + "\n" + "\n".join(rows))
     assert [each.tag_id for each in found.record.fruitlets] == [11, 12, 13, 21, 22, 23]
-    assert found.notes == (
-        "In gala.csv, the cluster numbers restart on each tree, so cluster 1 of tree 1 was"
-        " renamed 11, and so on.",
-    )
+    assert list(found.record.cluster_of.values()) == [1, 2, 3, 1, 2, 3]
 
 
 WORDS = {

@@ -67,6 +67,8 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.RoutePlanned(block, (21, 11, 12, 22)),
         e.SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, 90.0),
         e.SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 70.0, "tree 1"),
+        e.TreeTreated(block, "tree 1", replicate="A"),
+        e.TableImported(block, "north.csv"),
         e.Unsprayed(block),
         e.Sprayed(block, FIRST_DAY, "NAA", "10 ppm"),
         e.VisitRedated(later, date(2026, 5, 26)),
