@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from fieldcam.api import (
         Block,
         Calipers,
+        Comparison,
         DataFolder,
         Forecast,
         Recommendation,
@@ -40,6 +41,7 @@ os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 __all__ = [
     "Block",
     "Calipers",
+    "Comparison",
     "DataFolder",
     "FieldcamError",
     "Forecast",

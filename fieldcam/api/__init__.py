@@ -7,12 +7,13 @@ load OpenCV.
 
 from fieldcam.api.clusters import Scan, scan_video
 from fieldcam.api.data_folders import Block, DataFolder, open
-from fieldcam.api.forecasts import Calipers, Forecast, Recommendation, read_calipers
+from fieldcam.api.forecasts import Calipers, Comparison, Forecast, Recommendation, read_calipers
 from fieldcam.api.pairs import SizeResult, size
 
 __all__ = [
     "Block",
     "Calipers",
+    "Comparison",
     "DataFolder",
     "Forecast",
     "Recommendation",

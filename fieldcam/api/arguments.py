@@ -16,11 +16,12 @@ import numpy as np
 
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions, Question
-from fieldcam.types import SprayRecord
+from fieldcam.types import Setting, SprayRecord
 from fieldcam.types.results import (
     PointPx,
     SpanPx,
 )
+from fieldcam.types.trunks import check_load
 
 StrPath = str | os.PathLike[str]
 Day = date | str
@@ -134,11 +135,25 @@ def check_days(name: str, values: object) -> Sequence[date]:
     return [check_day(name, day) for day in days]
 
 
-def check_sprays(sprayed: object) -> list[SprayRecord] | None:
-    """Return the sprays on the days in `sprayed`, passing None through."""
+def check_settings(
+    bloom_clusters: object, target: object, trunk_girth_mm: object, per_cm2: object
+) -> dict[Setting, float]:
+    """Return those of a block's settings that are not None, or raise InputError."""
+    density = check_optional("per_cm2", per_cm2)
+    given = {
+        Setting.BLOOM_CLUSTERS_PER_TREE: check_optional("bloom_clusters", bloom_clusters),
+        Setting.TARGET_FRUIT_PER_TREE: check_optional("target", target),
+        Setting.TRUNK_GIRTH_MM: check_optional("trunk_girth_mm", trunk_girth_mm),
+        Setting.TARGET_FRUIT_PER_CM2: density if target or not density else check_load(density),
+    }
+    return {setting: value for setting, value in given.items() if value is not None}
+
+
+def check_sprays(sprayed: object, as_of: date | None = None) -> list[SprayRecord] | None:
+    """Return the sprays on the days in `sprayed` up to `as_of`, passing None through."""
     if sprayed is None:
         return None
-    return [SprayRecord(day) for day in check_days("sprayed", sprayed)]
+    return [SprayRecord(day) for day in check_days("sprayed", sprayed) if day <= (as_of or day)]
 
 
 def check_interval(start: object, end: object) -> tuple[date | None, date | None]:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from fieldcam.api.arguments import (
     Day,
@@ -13,14 +14,16 @@ from fieldcam.api.arguments import (
     StrPath,
     check_assumptions,
     check_choice,
+    check_day,
     check_interval,
     check_path,
     check_sprays,
     to_plain,
 )
-from fieldcam.api.forecasts import Forecast
+from fieldcam.api.forecasts import Comparison, Forecast, compare_groups
 from fieldcam.errors import InputError
 from fieldcam.tracking.tracks import Association, SizeRule
+from fieldcam.types import Group
 
 if TYPE_CHECKING:
     from fieldcam.season.queries.forecast import Progress
@@ -35,6 +38,33 @@ class Block:
     _id: str
     name: str
     """The block's name, with its orchard or season if another block has the same one."""
+    _group: Group | None = None
+    """The only treatment to forecast, if one was chosen."""
+
+    @property
+    def treatments(self) -> tuple[str, ...]:
+        """The treatments of the block's trees."""
+        return tuple(self._folder.store.load_season(self._id).treatments)
+
+    def to_fruitlet_records(self) -> list[Record]:
+        """Return the rows of `fieldcam export fruitlets`: one dict per fruitlet and visit."""
+        from fieldcam.season.queries.export import iter_fate_rows
+
+        rows = iter_fate_rows(self._folder.store.load_season(self._id))
+        chosen = self._group
+        return [row for row in rows if not chosen or (row["treatment"] or "") == chosen.treatment]
+
+    def compare(self, control: str | None = None, **options: Any) -> Comparison:  # noqa: ANN401
+        """Forecast each treatment. One that has a problem does not hide the others.
+
+        Args:
+            control: The treatment from which the others get a difference.
+            **options: The arguments of `forecast`.
+
+        Raises:
+            InputError: If no treatment has a forecast, or none is the control.
+        """
+        return compare_groups(_bind_groups(self._folder, self._id, self._group, options), control)
 
     def to_records(self) -> list[Record]:
         """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
@@ -60,6 +90,7 @@ class Block:
         same_day: str | None = None,
         photos: bool = False,
         progress: Progress | None = None,
+        as_of: Day | None = None,
     ) -> Forecast:
         """Predict fruit set, using the bloom counts, target and sprays stored with the block.
 
@@ -78,19 +109,24 @@ class Block:
             photos: Whether `Forecast.to_html` should show a photo of each cluster.
             progress: A function that takes an iterable of clusters and its length, and yields the
                 same items while it shows progress.
+            as_of: The day whose advice to give, from the visits and sprays up to it.
 
         Raises:
-            InputError: If an argument is invalid, or no fruitlet has a size on both visits.
+            InputError: If an argument is invalid, no fruitlet has a size on both visits, or the
+                block has several treatments, which need `compare`.
         """
         from fieldcam.season.queries.forecast import forecast_block
 
         if not (progress is None or callable(progress)):
             raise InputError(f"progress must be a function or None, not {progress!r}.")
+        day = None if as_of is None else check_day("as_of", as_of)
         details = forecast_block(
             self._folder.store.load_season(self._id),
             check_interval(start, end),
             check_assumptions(answers, baseline),
-            sprays=check_sprays(sprayed),
+            group=self._group,
+            as_of=day,
+            sprays=check_sprays(sprayed, day),
             method=check_choice("associate", associate or Association.GEOMETRY, Association),
             size_rule=None if same_day is None else check_choice("same_day", same_day, SizeRule),
             with_strips=photos,
@@ -129,11 +165,29 @@ class DataFolder:
     def block(self, name: str | None = None) -> Block:
         """Return the block with this name, or by default the newest one with two visits.
 
+        A name such as "Gala/NAA" chooses one treatment of a block for its forecast.
+
         Raises:
             InputError: If no block, or more than one, has the name.
         """
+        catalog = self.store.load_catalog()
+        if name is not None and "/" in str(name) and catalog.find_block(str(name)) is None:
+            wanted = _fold_name(str(name))
+            for block in (k for k in catalog.blocks if wanted.startswith(_fold_name(k.label))):
+                for group in self.store.load_season(block.id).groups:
+                    if _fold_name(group.name) == wanted:
+                        return Block(self, block.id, block.label, group)
         found = self.store.choose_season(None if name is None else str(name), min_visits=2).block
         return Block(self, found.id, found.label)
+
+    def compare(self, control: str | None = None, **options: Any) -> Comparison:  # noqa: ANN401
+        """Forecast each block and treatment of the newest season, like `Block.compare`."""
+        from fieldcam.season.queries.forecast import list_newest_blocks
+
+        forecasters: dict[Group, partial[Forecast]] = {}
+        for block in list_newest_blocks(self.store):
+            forecasters |= _bind_groups(self, block.id, None, options)
+        return compare_groups(forecasters, control)
 
     def close(self) -> None:
         """Close the database. Forecasts and records that were already computed stay usable."""
@@ -152,6 +206,18 @@ class DataFolder:
             "closed" if self._store is None else f"blocks {[block.name for block in self.blocks]}"
         )
         return f"<DataFolder {str(self.path)!r}, {state}>"
+
+
+def _bind_groups(
+    folder: DataFolder, block: str, only: Group | None, options: Mapping[str, Any]
+) -> dict[Group, partial[Forecast]]:
+    """Return the call that forecasts each of a block's groups, or `only` one."""
+    groups = [only] if only else folder.store.load_season(block).groups
+    return {k: partial(Block(folder, block, k.block, k).forecast, **options) for k in groups}
+
+
+def _fold_name(name: str) -> str:
+    return "".join(name.casefold().split())
 
 
 def open(path: StrPath | None = None) -> DataFolder:

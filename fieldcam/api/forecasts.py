@@ -5,25 +5,29 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import date
+from functools import partial
 from html import escape
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from fieldcam.api.arguments import (
     Day,
     Record,
     StrPath,
     check_assumptions,
+    check_day,
     check_days,
     check_interval,
-    check_optional,
     check_path,
+    check_settings,
     check_sprays,
     to_plain,
 )
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, SeveralGroupsError
+from fieldcam.types import Group, Setting
 
 if TYPE_CHECKING:
     from fieldcam.report.summary import ForecastSummary
+    from fieldcam.report.trials import TrialSummary
     from fieldcam.storage.spreadsheets.calipers import CaliperTable
 
 
@@ -72,10 +76,11 @@ class Forecast:
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet for a data frame.
 
-        The keys are `tag`, `fruitlet`, `state` ("persist", "abscise", "fallen", "not_seen" or
-        "new") and `rate_mm_per_day`, which is None without a size on both visits.
+        The keys are `tree`, `tag` (a table's own cluster number), `fruitlet`, `state` ("persist",
+        "abscise", "fallen", "not_seen" or "new") and `rate_mm_per_day`, which is None without a
+        size on both visits.
         """
-        keys = ("tag", "fruitlet", "state", "rate_mm_per_day")
+        keys = ("tree", "tag", "fruitlet", "state", "rate_mm_per_day")
         return [{key: fruitlet[key] for key in keys} for fruitlet in self.to_dict()["fruitlets"]]
 
     def to_html(self) -> str:
@@ -102,43 +107,147 @@ class Forecast:
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
-class Calipers:
-    """The caliper measurements of one block, as `read_calipers` returns them."""
+class Comparison:
+    """The forecasts of several blocks or treatments, and their differences from a control."""
 
-    _table: CaliperTable
+    details: TrialSummary
+    """The complete internal result. Its fields may change."""
+
+    @property
+    def forecasts(self) -> dict[str, Forecast]:
+        """The forecast of each group that has one, by a name such as "Gala / NAA"."""
+        return {group.name: Forecast(summary) for group, summary in self.details.forecasts.items()}
+
+    def to_dict(self) -> Record:
+        """Return the document that `fieldcam forecast --json` prints for several groups."""
+        from fieldcam.report.documents.growth import trial_document
+
+        return to_plain(trial_document(self.details))
+
+    def to_records(self) -> list[Record]:
+        """Return one dict per group for a data frame, with None for unknown values.
+
+        The keys are `block`, `treatment`, `trees`, `set_pct`, `set_low_pct`, `set_high_pct`,
+        `difference_pct`, `difference_low_pct`, `difference_high_pct`, `fruit_per_tree`,
+        `recommendation` and `problem`. The limits are those of 90% confidence intervals.
+        """
+        from fieldcam.report.documents.growth import group_record
+
+        return [group_record(row) for row in self.details.groups]
+
+    def to_tree_records(self) -> list[Record]:
+        """Return the rows of `fieldcam forecast --trees`: one dict per tree.
+
+        The keys are `block`, `treatment`, `replicate`, `tree`, `clusters`, `initial`, `set_pct` and
+        `fruit_per_tree`.
+        """
+        from fieldcam.report.documents.growth import tree_record
+
+        forecasts = self.details.forecasts.items()
+        return [tree_record(group, tree) for group, summary in forecasts for tree in summary.trees]
+
+    def to_html(self) -> str:
+        """Return the printable page of `fieldcam forecast --report`."""
+        from fieldcam.report.growth_page import render_report
+
+        return render_report(self.details)
+
+    def __repr__(self) -> str:
+        return f"<Comparison of {[row.group.name for row in self.details.groups]}>"
+
+    def _repr_html_(self) -> str:
+        """Return the table of groups as HTML for Jupyter."""
+        from fieldcam.report.page import table
+
+        trial = self.details
+        return str(table(trial.headings, map(trial.format_row, trial.groups), trial.alignment))
+
+
+def compare_groups(forecasters: Mapping[Group, partial[Forecast]], control: object) -> Comparison:
+    """Compare the groups whose forecasts some calls return, or raise InputError."""
+    from fieldcam.report.trials import summarize_trial
+
+    calls = {group: partial(lambda call: call().details, k) for group, k in forecasters.items()}
+    return Comparison(summarize_trial(calls, None if control is None else str(control)))
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Calipers:
+    """The caliper measurements of a block or a trial, as `read_calipers` returns them."""
+
+    _groups: Mapping[Group, CaliperTable | InputError]
+
+    @property
+    def _tables(self) -> dict[Group, CaliperTable]:
+        return {group: k for group, k in self._groups.items() if not isinstance(k, InputError)}
 
     @property
     def notes(self) -> tuple[str, ...]:
         """The assumptions that were made in reading the table, one sentence each."""
-        return self._table.notes
+        return tuple(dict.fromkeys(note for k in self._tables.values() for note in k.notes))
 
     @property
     def unread(self) -> dict[str, tuple[str, ...]]:
         """The texts of each part of the file that was not understood, or the cells of a format."""
-        summary = self._table.summary
-        if summary is None:
-            return {}
-        return {omission.part: omission.texts for omission in summary.unread}
+        texts: dict[str, tuple[str, ...]] = {}
+        for table in self._tables.values():
+            for part in table.summary.unread if table.summary else ():
+                texts[part.part] = tuple(dict.fromkeys((*texts.get(part.part, ()), *part.texts)))
+        return texts
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet and visit, for a data frame.
 
         The keys are `tree`, `cluster`, `fruit`, `date`, `state` ("sized", "seen", "fallen" or
-        "not_seen") and `diameter_mm`. Suspected typos are included; only `forecast` excludes them.
+        "not_seen") and `diameter_mm`. A trial also has `block`, `treatment` and `replicate`.
+        Suspected typos are included; only `forecast` excludes them.
+
+        Raises:
+            InputError: If a group of the table could not be read.
         """
-        block = self._table.record
-        return [
-            {
-                "tree": block.tree_of.get(fruitlet.tag_id),
-                "cluster": fruitlet.tag_id,
-                "fruit": fruitlet.fruitlet,
-                "date": day.isoformat(),
-                "state": seen.presence.value,
-                "diameter_mm": seen.diameter_mm,
-            }
-            for fruitlet in block.fruitlets
-            for day, seen in fruitlet.seen_on
-        ]
+        trees = (tree for table in self._tables.values() for tree in table.observed.trees.values())
+        is_trial = len(self._groups) > 1 or any(k.treatment or k.replicate for k in trees)
+        records = []
+        for group in self._groups:
+            block = self._get_table(group).record
+            for fruitlet in block.fruitlets:
+                tree = block.get_tree(fruitlet.tag_id)
+                place = {
+                    "block": group.block,
+                    "treatment": group.treatment or None,
+                    "replicate": tree.replicate or None,
+                }
+                records += [
+                    {
+                        **(place if is_trial else {}),
+                        "tree": tree.name or None,
+                        "cluster": block.get_cluster(fruitlet.tag_id),
+                        "fruit": fruitlet.fruitlet,
+                        "date": day.isoformat(),
+                        "state": seen.presence.value,
+                        "diameter_mm": seen.diameter_mm,
+                    }
+                    for day, seen in fruitlet.seen_on
+                ]
+        return records
+
+    def _get_table(self, group: Group) -> CaliperTable:
+        if isinstance(table := self._groups[group], InputError):
+            raise table
+        return table
+
+    def compare(self, control: str | None = None, **options: Any) -> Comparison:  # noqa: ANN401
+        """Forecast each of the table's groups. One that has a problem does not hide the others.
+
+        Args:
+            control: The treatment from which the others of its block or variety get a difference.
+            **options: The arguments of `forecast`.
+
+        Raises:
+            InputError: If no group has a forecast, or none is the control.
+        """
+        parts = {group: Calipers({group: table}) for group, table in self._groups.items()}
+        return compare_groups({k: partial(parts[k].forecast, **options) for k in parts}, control)
 
     def forecast(
         self,
@@ -153,11 +262,13 @@ class Calipers:
         baseline: Day | None = None,
         answers: Mapping[str, str] | None = None,
         ignore_unread: bool = False,
+        as_of: Day | None = None,
     ) -> Forecast:
         """Predict fruit set from the growth between two visits.
 
         Args:
-            bloom_clusters: Flower clusters per tree; needed for a crop load and a recommendation.
+            bloom_clusters: Flower clusters per tree; needed for a crop load and a recommendation,
+                unless the table has each tree's.
             target: The target crop load in fruit per tree; needed for a recommendation.
             start: The earlier visit. By default, the latest one at least three days before `end`.
             end: The later visit. By default, the newest.
@@ -170,9 +281,11 @@ class Calipers:
             answers: Answers to questions about the data, such as {"skipped": "none"}. They are
                 named like the options of `fieldcam forecast`.
             ignore_unread: States that `unread` doesn't matter, as in `read_calipers`.
+            as_of: The day whose advice to give, from the visits and sprays up to it.
 
         Raises:
-            InputError: If an argument is invalid, or no fruitlet has a size on both visits.
+            InputError: If an argument is invalid, no fruitlet has a size on both visits, or the
+                table has several groups, which need `compare`.
 
         Examples:
             >>> import fieldcam
@@ -183,37 +296,45 @@ class Calipers:
             >>> forecast.recommendation.code
             'thin_again'
         """
-        from fieldcam.growth.crop import CropPlan, trunk_cm2
+        from fieldcam.growth.crop import plan_crop, plan_trees
         from fieldcam.growth.report import compute_growth_report
+        from fieldcam.growth.trees import compute_tree_forecasts
         from fieldcam.report.summary import summarize_forecast
-        from fieldcam.types.trunks import check_load
 
-        bloom = check_optional("bloom_clusters", bloom_clusters)
-        fruit = check_optional("target", target)
-        density = check_optional("per_cm2", per_cm2)
-        girth_mm = check_optional("trunk_girth_mm", trunk_girth_mm)
-        area_cm2 = None if girth_mm is None else trunk_cm2(girth_mm)
-        if density is not None:
-            if area_cm2 is None:
-                raise InputError(
-                    "A target per cm\N{SUPERSCRIPT TWO} needs the trunk size.",
-                    "Pass --trunk, or trunk_girth_mm in Python.",
-                )
-            fruit = fruit or round(check_load(density) * area_cm2)
-        plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2)
-        sprays = check_sprays(sprayed)
-        table = self._table.ignore_unread() if ignore_unread else self._table
+        names = tuple(group.name for group in self._groups)
+        if len(names) > 1:
+            raise SeveralGroupsError(
+                f"The table has {len(names)} groups that need separate forecasts: {names}.",
+                "Call `compare`, or read one of them with `block`.",
+                names,
+            )
+        table = self._get_table(*self._groups)
+        common = check_settings(bloom_clusters, target, trunk_girth_mm, per_cm2)
+        settings = common, *(tree.settings for tree in table.observed.trees.values())
+        if per_cm2 is not None and not any(Setting.TRUNK_GIRTH_MM in k for k in settings):
+            raise InputError(
+                "A target per cm\N{SUPERSCRIPT TWO} needs the trunk size.",
+                "Pass --trunk, or trunk_girth_mm in Python.",
+            )
+        day = None if as_of is None else check_day("as_of", as_of)
+        sprays = check_sprays(sprayed, day)
+        table = table if day is None else table.until(day)
+        table = table.ignore_unread() if ignore_unread else table
+        plan = plan_crop(table.observed, common)
         between = check_interval(start, end)
         assumptions = check_assumptions(answers, baseline, table.assumptions)
         report = compute_growth_report(
-            table.observed, between, plan, sprays, date.today(), assumptions
+            table.observed, between, plan, sprays, day or date.today(), assumptions
         )
-        return Forecast(summarize_forecast(report, table.notes, table=table.summary))
+        trees = compute_tree_forecasts(report.forecast, plan_trees(table.observed, common))
+        return Forecast(summarize_forecast(report, table.notes, trees=trees, table=table.summary))
 
     def __repr__(self) -> str:
-        block = self._table.record
-        counts = f"{len(block.fruitlets)} fruitlets, {len(block.visits)} dates"
-        return f"<Calipers {block.name!r}, {counts}>"
+        blocks = [table.record for table in self._tables.values()]
+        days = {day for block in blocks for day in block.visits}
+        counts = f"{sum(len(block.fruitlets) for block in blocks)} fruitlets, {len(days)} dates"
+        name = repr(blocks[0].name) if len(self._groups) == 1 else f"{len(self._groups)} groups"
+        return f"<Calipers {name}, {counts}>"
 
 
 def read_calipers(
@@ -232,7 +353,7 @@ def read_calipers(
 
     Args:
         path: The file.
-        block: The block, variety or treatment to read, if the file has several.
+        block: The block, variety or treatment to read. By default, all are read.
         blank: What an empty cell means: "fallen" or "unmeasured". By default it is inferred.
         dates: The dates of the visits, if the table only numbers them.
         roles: What parts of the file are, such as {"column F": "2026-05-26", "row 9": "ignore"}.
@@ -253,16 +374,15 @@ def read_calipers(
     """
     from fieldcam.storage.spreadsheets import calipers
 
-    table = calipers.read_calipers(
+    groups = calipers.read_groups(
         check_path("path", path),
         check_days("dates", dates),
         block=None if block is None else str(block),
         roles={str(part): str(role) for part, role in (roles or {}).items()},
         assumptions=check_assumptions(None if blank is None else {"blank": blank}),
     )
-    if table.unused_roles:  # A mistyped role must not pass for an answer.
-        raise InputError(
-            f"The file has no {' and no '.join(table.unused_roles)}.",
-            "Name each part as it is listed, or leave out its role.",
-        )
-    return Calipers(table.ignore_unread() if ignore_unread else table)
+    calipers.check_roles(groups)
+    for group, table in groups.items():
+        if ignore_unread and not isinstance(table, InputError):
+            groups[group] = table.ignore_unread()
+    return Calipers(groups)

@@ -1,12 +1,13 @@
-"""The layout of a forecast's summary as a printable HTML report."""
+"""The layout of a forecast or a trial as a printable HTML report."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_optional
 from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.visits import BlockVisit
+from fieldcam.report.growth_text import format_percent
 from fieldcam.report.page import (
     Html,
     bullet_list,
@@ -20,8 +21,9 @@ from fieldcam.report.page import (
     side_by_side,
     table,
 )
-from fieldcam.report.plots import plot_rate_histogram, plot_trend
+from fieldcam.report.plots import plot_growth_curves, plot_rate_histogram, plot_sets, plot_trend
 from fieldcam.report.summary import ClusterSummary, CropVerdict, ForecastSummary
+from fieldcam.report.trials import TrialSummary
 
 VERDICT_CLASSES = {
     CropVerdict.TOO_MANY: "bad",
@@ -30,8 +32,17 @@ VERDICT_CLASSES = {
     None: "open",
 }
 """The CSS class for each verdict."""
+CURVES_CAPTION = "Each line is one fruitlet, up to its last size."
 PRINTED_CLUSTERS = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
+
+
+def render_report(shown: ForecastSummary | TrialSummary) -> str:
+    """Render the page of one forecast, or of several groups if there are several."""
+    if isinstance(shown, ForecastSummary):
+        return render_forecast_page(shown)
+    only = shown.groups[0].summary if len(shown.groups) == 1 else None
+    return render_forecast_page(only) if only else render_trial_page(shown)
 
 
 def render_forecast_page(summary: ForecastSummary) -> str:
@@ -46,19 +57,75 @@ def render_forecast_page(summary: ForecastSummary) -> str:
             summary=summary,
         ),
         side_by_side(_trend_section(summary), _rate_section(summary)),
-        _list_section("What was read", summary.reading_lines),
+        side_by_side(_curve_section({"": summary}), _tree_section({"": summary})),
+        side_by_side(
+            _list_section("Assumptions", summary.assumption_lines + summary.notes),
+            _list_section("What was read", summary.reading_lines),
+        ),
         collapsed(
-            "Details: warnings, counts, assumptions, clusters and method",
+            "Details: warnings, counts, clusters and method",
             _list_section("Warnings", [warning.text for warning in summary.warnings]),
             _list_section("Counts", summary.basis_lines),
             _list_section("From the lists to the crop load", summary.calculation_lines),
-            _list_section("Assumptions", summary.assumption_lines + summary.notes),
             _match_section(summary.uncertain_matches),
             _cluster_section(summary.clusters),
             _list_section("Method", summary.method),
         ),
     ]
     return render_page(title, parts, summary.simulated)
+
+
+def render_trial_page(trial: TrialSummary) -> str:
+    """Render several groups: their sets, their advice and trees, then each one's details."""
+    title = f"Fruit set of {trial.name}"
+    summaries = {group.name: summary for group, summary in trial.forecasts.items()}
+    caption = "Squares: each group's set, with its 90% confidence interval. Circles: its trees."
+    details = [
+        collapsed(
+            f"Details of {name}",
+            element("p", _format_subtitle(summary), "quiet"),
+            _list_section("Warnings", [warning.text for warning in summary.warnings]),
+            _list_section("Counts", summary.basis_lines),
+            _list_section("Assumptions", summary.assumption_lines),
+            _list_section("What was read", summary.reading_lines),
+            _cluster_section(summary.clusters),
+        )
+        for name, summary in summaries.items()
+    ]
+    first = next(iter(summaries.values()))
+    parts = [
+        element("h1", title),
+        figure(plot_sets(trial), caption),
+        table(trial.headings, map(trial.format_row, trial.groups), trial.alignment),
+        element("p", " ".join(trial.caption), "quiet"),
+        _list_section("Advice", trial.list_reasons(with_options=False)),
+        _list_section("Warnings", trial.list_warnings()),
+        _list_section("Assumptions", trial.list_assumptions()),
+        _list_section("Method", ["Each group is forecast as a block of its own.", *first.method]),
+        _curve_section(summaries),
+        _tree_section(summaries),
+        *details,
+    ]
+    return render_page(title, parts, first.simulated)
+
+
+def _curve_section(summaries: Mapping[str, ForecastSummary]) -> Html:
+    return section("Growth curves", figure(plot_growth_curves(summaries), CURVES_CAPTION))
+
+
+def _tree_section(summaries: Mapping[str, ForecastSummary]) -> Html:
+    """Return the table of trees, under each summary's title, or empty HTML if none is known."""
+    trees = [tree for summary in summaries.values() for tree in summary.trees]
+    has_replicates = any(tree.replicate for tree in trees)
+    head = ["Tree", *["Replicate"] * has_replicates, "Clusters", "Fruitlets", "Set", "Fruit/tree"]
+    rows = []
+    for title, summary in summaries.items():
+        rows += [[title]] if title else []
+        for tree in summary.trees:
+            fruit = format_optional(tree.crop.fruit if tree.crop else None, ".0f")
+            figures = str(tree.clusters), str(tree.counts.initial), format_percent(tree.set_pct)
+            rows.append([tree.label, *[tree.replicate] * has_replicates, *figures, fruit])
+    return section("Trees", table(head, rows, ">>>>".rjust(len(head), "<"))) if trees else Html("")
 
 
 def _format_subtitle(summary: ForecastSummary) -> str:
@@ -134,7 +201,7 @@ def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
 
 
 def _cluster_row(cluster: ClusterSummary) -> list[str]:
-    name = [f"tag {cluster.tag_id}"]
+    name = [f"tag {cluster.number}"]
     if cluster.tree is not None:
         name.append(f"tree {cluster.tree}")
     counts = cluster.counts.persist, cluster.counts.abscise, cluster.counts.not_seen

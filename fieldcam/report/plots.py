@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import io
 import re
-from collections.abc import Callable, Iterator, Sequence
+import warnings
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import date
 from typing import TYPE_CHECKING, Any
@@ -17,8 +18,10 @@ import numpy as np
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.forecast import FruitletState
 from fieldcam.report.page import Html
 from fieldcam.report.summary import ForecastSummary, GrowthRates
+from fieldcam.report.trials import TrialSummary
 from fieldcam.types import Floats
 
 if TYPE_CHECKING:
@@ -39,6 +42,12 @@ SIZE_IN = (5.4, 2.8)
 MIN_TICK_FRACTION = 0.1
 """The minimum distance between date labels, as a fraction of the axis."""
 _MIN_BINS, _MAX_BINS = 8, 40
+WIDE_IN, PANELS_ACROSS, MAX_LABEL_CHARS = 7.2, 3, 32
+_CURVES = (
+    ("dropped or will drop", {FruitletState.ABSCISE, FruitletState.FALLEN}, BAD, (0, (3, 1.5))),
+    ("will set", {FruitletState.PERSIST}, GOOD, "-"),
+    ("not judged", {FruitletState.NOT_SEEN, FruitletState.NEW}, QUIET, ":"),
+)
 
 
 _STYLE: dict[RcKeyType, Any] = {
@@ -57,6 +66,7 @@ _STYLE: dict[RcKeyType, Any] = {
     "grid.alpha": 0.25,
     "grid.linewidth": 0.6,
     "text.color": INK,
+    "text.parse_math": False,  # A treatment's name may contain dollar signs.
     "xtick.color": INK,
     "ytick.color": INK,
     "legend.frameon": False,
@@ -101,7 +111,8 @@ def draw_placeholder(axes: Axes, text: str) -> None:
 def _plot_style() -> Iterator[None]:
     from matplotlib import rc_context
 
-    with rc_context(_STYLE):
+    with rc_context(_STYLE), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing")  # The browser chooses the font.
         yield
 
 
@@ -185,6 +196,65 @@ def plot_rate_histogram(rates: GrowthRates) -> Html:
     return render_svg(SIZE_IN, draw, "Histogram of growth rates")
 
 
+def plot_sets(trial: TrialSummary) -> Html:
+    """Plot each group's fruit set with its 90% interval, and each of its trees as a point."""
+
+    def draw(figure: Figure) -> None:
+        axes = figure.subplots()
+        for index, row in enumerate(trial.groups):
+            sets_pct = [set_pct for _, set_pct in row.tree_sets]
+            axes.plot(sets_pct, [index + 0.22] * len(sets_pct), "o", color=CAMERA, mfc="none")
+            prediction = row.summary and row.summary.prediction
+            if prediction and prediction.set_pct is not None:
+                if prediction.interval90_pct is not None:
+                    axes.plot(prediction.interval90_pct, [index - 0.1] * 2, "|-", color=INK)
+                axes.plot(prediction.set_pct, index - 0.1, "s", color=INK)
+        axes.set_yticks(range(len(trial.groups)), [_shorten(k.group.name) for k in trial.groups])
+        axes.set_ylim(len(trial.groups) - 0.4, -0.6)
+        axes.set_xlim(left=0)
+        axes.set_xlabel("predicted fruit set (%)")
+        axes.grid(False, axis="y")
+
+    return render_svg((WIDE_IN, 0.7 + 0.38 * len(trial.groups)), draw, "Fruit set by treatment")
+
+
+def plot_growth_curves(summaries: Mapping[str, ForecastSummary]) -> Html:
+    """Plot each fruitlet's diameters by its predicted fate, in a panel with each title."""
+    columns = min(len(summaries), PANELS_ACROSS)
+    rows = -(-len(summaries) // columns)
+    days = sorted({visit.day for summary in summaries.values() for visit in summary.visits})
+
+    def draw(figure: Figure) -> None:
+        panels = figure.subplots(rows, columns, sharex=True, sharey=True, squeeze=False).ravel()
+        lines = {}
+        for axes, (title, summary) in zip(panels, summaries.items(), strict=False):
+            for name, states, color, dash in _CURVES:
+                points = []
+                for fruitlet in (k.fruitlet for k in summary.fruitlets if k.state in states):
+                    sizes = ((day, seen.diameter_mm) for day, seen in fruitlet.seen_on)
+                    points += [(float(day.toordinal()), mm) for day, mm in sizes if mm]
+                    points.append((np.nan, np.nan))  # One broken line is drawn much faster.
+                if points:
+                    (lines[name],) = axes.plot(*np.array(points).T, color=color, ls=dash, lw=0.4)
+            axes.set_title(_shorten(title))
+        for axes in panels[len(summaries) :]:
+            axes.set_axis_off()
+        _date_axis(panels[0], days[0], days, MIN_TICK_FRACTION * columns)
+        figure.supylabel("diameter (mm)", fontsize=9.5)
+        legend = figure.legend(lines.values(), lines, loc="outside lower center", ncols=len(lines))
+        for line in legend.get_lines():
+            line.set_linewidth(1.5)
+
+    size_in = SIZE_IN if columns == 1 else (WIDE_IN, 0.5 + 1.7 * rows)
+    return render_svg(size_in, draw, "Growth curves by predicted fate")
+
+
+def _shorten(name: str) -> str:
+    """Shorten a name in its middle, because the end tells treatments apart."""
+    half = MAX_LABEL_CHARS // 2
+    return name if len(name) <= MAX_LABEL_CHARS else f"{name[: half - 1]}…{name[-half:]}"
+
+
 def _trend_values(summary: ForecastSummary) -> tuple[list[float], list[Interval]]:
     """Return each prediction's value and 90% interval for the trend plot.
 
@@ -222,10 +292,12 @@ def _mark_target(axes: Axes, plan: CropPlan | None) -> None:
     )  # fmt: skip
 
 
-def _date_axis(axes: Axes, first: date, days: Sequence[date]) -> None:
+def _date_axis(
+    axes: Axes, first: date, days: Sequence[date], gap_fraction: float = MIN_TICK_FRACTION
+) -> None:
     """Put ticks at the visits, labeling the later one where labels would overlap."""
     shown = sorted({first, *days})
-    min_gap = (shown[-1] - shown[0]).days * MIN_TICK_FRACTION
+    min_gap = (shown[-1] - shown[0]).days * gap_fraction
     named: list[date] = []
     for day in reversed(shown):
         if not named or (named[-1] - day).days >= min_gap:

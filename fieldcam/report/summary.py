@@ -192,6 +192,8 @@ class ClusterSummary:
     """One cluster's counts and fruitlets."""
 
     tag_id: int
+    number: int
+    """Its tag, or its number in a table that restarts them on each tree."""
     tree: str | None
     counts: Counts
     fruitlet_lines: tuple[str, ...]
@@ -431,7 +433,8 @@ def _summarize_clusters(
     for tag_id, fruitlets in forecast.by_tag.items():
         yield ClusterSummary(
             tag_id,
-            forecast.block.tree_of.get(tag_id),
+            forecast.block.get_cluster(tag_id),
+            forecast.block.get_tree(tag_id).name or None,
             count_states(fruitlets),
             tuple(
                 growth_text.format_fruitlet(fruitlet, forecast, visits) for fruitlet in fruitlets

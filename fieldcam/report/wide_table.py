@@ -41,8 +41,13 @@ def format_wide_table(record: BlockRecord) -> str:
 
 def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
     """Yield each exported column's heading and the function that formats a fruitlet's cell."""
-    yield "tree", lambda fruitlet: record.tree_of.get(fruitlet.tag_id, "")
-    yield "cluster", lambda fruitlet: str(fruitlet.tag_id)
+    if any(tree.treatment for tree in record.trees.values()):
+        # An empty cell would be read as the treatment above it.
+        yield "treatment", lambda fruitlet: record.get_tree(fruitlet.tag_id).treatment or "none"
+    if any(tree.replicate for tree in record.trees.values()):
+        yield "replicate", lambda fruitlet: record.get_tree(fruitlet.tag_id).replicate
+    yield "tree", lambda fruitlet: record.get_tree(fruitlet.tag_id).name
+    yield "cluster", lambda fruitlet: str(record.get_cluster(fruitlet.tag_id))
     yield "fruit", lambda fruitlet: fruitlet.fruitlet
     for day in record.visits:
         yield f"{DIAM}{day}", partial(_format_size, day)

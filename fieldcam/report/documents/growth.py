@@ -8,9 +8,17 @@ from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.tally import Tally
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.report.summary import Advice, AssumptionSummary, ForecastSummary, Prediction
+from fieldcam.report.summary import (
+    Advice,
+    AssumptionSummary,
+    ClusterSummary,
+    ForecastSummary,
+    Prediction,
+)
+from fieldcam.report.trials import GroupSummary, TrialSummary
 from fieldcam.storage.formats.output import Json, round_optional
 from fieldcam.storage.spreadsheets.summary import TableSummary
+from fieldcam.types import Group
 
 
 def tree_properties(tree: TreeForecast) -> Json:
@@ -20,6 +28,7 @@ def tree_properties(tree: TreeForecast) -> Json:
     low, high = (None, None) if crop is None else crop.interval90_fruit or (None, None)
     return {
         "tree": tree.label,
+        "replicate": tree.replicate or None,
         "clusters": tree.clusters,
         "fruitlets": tree.counts.initial,
         "set_pct": round_optional(tree.set_pct, 1),
@@ -37,6 +46,7 @@ def tree_properties(tree: TreeForecast) -> Json:
 def growth_document(summary: ForecastSummary) -> Json:
     """Return a forecast's summary as JSON, with dates as YYYY-MM-DD and None for unknowns."""
     prediction = summary.prediction
+    clusters = {cluster.tag_id: cluster for cluster in summary.clusters}
     reference = None if summary.rates is None else summary.rates.reference
     unknown = dict.fromkeys(field.name for field in fields(Reference)) | {"n": 0}
     return {
@@ -67,12 +77,59 @@ def growth_document(summary: ForecastSummary) -> Json:
         ],
         "trend": [_dates(prediction) | _fruit_set(prediction) for prediction in summary.trend],
         "clusters": [
-            {"tag": cluster.tag_id, "tree": cluster.tree, **asdict(cluster.counts)}
+            {"tag": cluster.number, "tree": cluster.tree, **asdict(cluster.counts)}
             for cluster in summary.clusters
         ],
         "trees": [tree_properties(tree) for tree in summary.trees],
-        "fruitlets": [_fruitlet(fruitlet) for fruitlet in summary.fruitlets],
+        "fruitlets": [_fruitlet(k, clusters[k.fruitlet.tag_id]) for k in summary.fruitlets],
     }
+
+
+def trial_document(trial: TrialSummary) -> Json:
+    """Return each group's forecast as JSON, with its name and any difference from the control."""
+    groups = []
+    for row in trial.groups:
+        forecast = growth_document(row.summary) if row.summary else {}
+        document = {"name": row.group.name, "treatment": row.group.treatment or None}
+        difference = {} if trial.control is None else {"difference": _difference(row)}
+        groups.append(document | {"problem": row.problem or None} | difference | forecast)
+    return {"groups": groups}
+
+
+def group_record(row: GroupSummary) -> Json:
+    """Return a group's figures as one flat record, with None for unknown ones."""
+    prediction = row.summary and row.summary.prediction
+    record: Json = {"block": row.group.block, "treatment": row.group.treatment or None}
+    record["trees"] = len(row.tree_sets) or None
+    for name, estimate in ("set", prediction), ("difference", row.difference):
+        low, high = (estimate and estimate.interval90_pct) or (None, None)
+        record[f"{name}_pct"] = estimate and estimate.set_pct
+        record |= {f"{name}_low_pct": low, f"{name}_high_pct": high}
+    return record | {
+        "fruit_per_tree": prediction and prediction.fruit_per_tree,
+        "recommendation": row.summary and row.summary.advice.code.value,
+        "problem": row.problem or None,
+    }
+
+
+def tree_record(group: Group, tree: TreeForecast) -> Json:
+    """Return a tree's row of `forecast --trees`, with enough digits to repeat the differences."""
+    return {
+        "block": group.block,
+        "treatment": group.treatment or None,
+        "replicate": tree.replicate or None,
+        "tree": tree.label,
+        "clusters": tree.clusters,
+        "initial": tree.counts.initial,
+        "set_pct": round_optional(tree.set_pct, 3),
+        "fruit_per_tree": tree.crop and round(tree.crop.fruit, 3),
+    }
+
+
+def _difference(row: GroupSummary) -> Json | None:
+    if (difference := row.difference) is None:
+        return None
+    return asdict(difference) | {"interval90_pct": _interval(difference.interval90_pct)}
 
 
 def _recommendation(advice: Advice) -> Json:
@@ -165,11 +222,12 @@ def _fruit_set(prediction: Prediction) -> Json:
     }
 
 
-def _fruitlet(fruitlet: FruitletForecast) -> Json:
+def _fruitlet(fruitlet: FruitletForecast, cluster: ClusterSummary) -> Json:
     """Convert a fruitlet's sizes, growth rate, predicted state and flags to JSON."""
     sightings = {str(day): seen for day, seen in fruitlet.fruitlet.seen_on}
     return {
-        "tag": fruitlet.fruitlet.tag_id,
+        "tree": cluster.tree,
+        "tag": cluster.number,
         "fruitlet": fruitlet.fruitlet.fruitlet,
         "sizes_mm": {day: seen.diameter_mm for day, seen in sightings.items() if seen.diameter_mm},
         "rate_mm_per_day": fruitlet.rate_mm_per_day,

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from fieldcam.errors import CorruptResultError
+from fieldcam.errors import CorruptResultError, InputError
+from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.formats.reviewed import ReviewedCapture
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
@@ -27,7 +28,7 @@ FRUITLET_COLUMNS = (
     "flags", "visible_fraction", "score", "range_mm",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
     "capture", "result", "left_file", "right_file",
-    "state", "scan_diameter_mm", "scan_sd_mm",
+    "state", "scan_diameter_mm", "scan_sd_mm", "treatment", "replicate",
 )  # fmt: skip
 """The columns of the table with one row per detection, and per fruitlet that no view shows."""
 CAPTURE_COLUMNS, CORRECTION_COLUMNS = (
@@ -35,6 +36,21 @@ CAPTURE_COLUMNS, CORRECTION_COLUMNS = (
     for table in ("captures", "corrections")
 )
 """The columns of the SQL tables, under the name that caliper tables give to a tag."""
+FATE_COLUMNS = (*(name for name in TABLES["fruitlets"] if name != "block_id"), "predicted_fate")
+
+
+def iter_fate_rows(season: StoredSeason) -> Iterator[Row]:
+    """Yield the rows of the SQL table `fruitlets`, with each fruitlet's latest predicted fate."""
+    fates = {}
+    for group in season.groups:
+        with suppress(InputError):  # Without a forecast, the fates are unknown.
+            for predicted in forecast_block(season, group=group).fruitlets:
+                fruitlet = predicted.fruitlet
+                fates[fruitlet.tag_id, fruitlet.fruitlet] = predicted.state.value
+    for tag_id in season.clusters:
+        for row in build_fruitlet_rows(season, tag_id):
+            fate = fates.get((tag_id, str(row["found_as"] or row["fruit"])))
+            yield {name: row.get(name) for name in FATE_COLUMNS} | {"predicted_fate": fate}
 
 
 def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
@@ -79,7 +95,7 @@ def _iter_rows_without_view(season: StoredSeason, tag_id: int, scans: list[Row])
         (row for fruitlet_list in lists for row in fruitlet_list.fruitlets), scans, strict=True
     ):
         if fruitlet.is_listed and not fruitlet.refs:
-            identity = {"cluster": tag_id, "fruitlet": fruitlet.number, "in_target": True}
+            identity = {"fruitlet": fruitlet.number, "in_target": True}
             yield row | _to_scan_cells(row) | identity | {"decision": Action.ACCEPT}
 
 

@@ -1,29 +1,33 @@
-"""The forecast of a stored block. The screen, the command and the API all get it here."""
+"""The forecasts of a stored block and its treatments, for the screen, the command and the API."""
 
 import re
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
+from functools import partial
 from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.crop import plan_crop, plan_trees
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.report import Between, compute_growth_report
+from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
+from fieldcam.report.trials import TrialSummary, find_control, summarize_trial
+from fieldcam.season.queries.imported import restore_table
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import ClusterLists, select_scans
-from fieldcam.storage.journal.season import Scan
+from fieldcam.storage.journal.season import Block, Scan
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.storage.store.store import open_read_only
+from fieldcam.storage.store.store import StoreReader, open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import BlockRecord, ClusterCount, EntryId, ScanState, SprayRecord
+from fieldcam.types import BlockRecord, ClusterCount, EntryId, Group, ScanState, SprayRecord
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList
 from fieldcam.types.videos import PHONE_NOTICE
 
@@ -36,6 +40,8 @@ def forecast_block(
     between: Between = (None, None),
     assumptions: Assumptions = NO_ASSUMPTIONS,
     *,
+    group: Group | None = None,
+    as_of: date | None = None,
     sprays: Sequence[SprayRecord] | None = None,
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
@@ -48,6 +54,8 @@ def forecast_block(
         season: The block's season.
         between: A day of each of the two visits, or None for the default.
         assumptions: The user's answers to what the measurements leave open.
+        group: One of the season's groups. None stands for the only one.
+        as_of: The day to take for today, after which no visit and no stored spray counts.
         sprays: All sprays other than the stored ones, or None if the user has not said.
         method: How to match fruitlets. Only the default's lists are cached.
         size_rule: Which of a day's sizes to use; by default, the method's own rule.
@@ -55,29 +63,26 @@ def forecast_block(
         progress: Shows the progress of tracking, which takes nearly all the time.
 
     Raises:
+        SeveralGroupsError: If the block has several treatments, which are never pooled.
         InputError: If there is no forecast for these visits.
     """
     # This loads SciPy, which the app must not do at startup.
     from fieldcam.growth.trees import compute_tree_forecasts
 
-    clusters = load_clusters(season, method, size_rule, progress)
-    record = build_record(season, clusters)
-    today = None if season.is_simulated else date.today()
-    tree_settings = list(map(season.get_settings, season.trees)) or [season.get_settings()]
-    plan = CropPlan.from_trees(tree_settings, season.get_settings())
+    group = group or _get_only_group(season)
+    today = as_of or (None if season.is_simulated else date.today())
+    season = season if as_of is None else season.until(as_of)
+    clusters = load_clusters(season, method, size_rule, progress, group.treatment)
+    record = replace(build_record(season, clusters, group.treatment), name=group.name)
+    plan = plan_crop(record, season.get_settings())
     if season.sprays or season.is_unsprayed:
-        sprays = (*season.sprays, *(sprays or ()))
+        sprays = (*season.list_sprays(group.treatment), *(sprays or ()))
     faults = tuple(_find_record_faults(season))
     report = compute_growth_report(record, between, plan, sprays, today, assumptions, faults)
     questions = check_lists(clusters, report.forecast.start.first, report.forecast.end.days[-1])
     problems = *check_scans(season, clusters), *questions, *report.problems
     report = replace(report, problems=problems)
-    plans = {
-        tree: CropPlan.from_trees([settings], settings)
-        for tree, settings in zip(season.trees, tree_settings, strict=False)
-    }
-    known = {tree: plan for tree, plan in plans.items() if plan is not None}
-    trees = compute_tree_forecasts(report.forecast, known)
+    trees = compute_tree_forecasts(report.forecast, plan_trees(record, season.get_settings()))
     strips = None
     if with_strips:
         from fieldcam.season.queries.strips import render_strips
@@ -88,17 +93,60 @@ def forecast_block(
     )
 
 
-def estimate_cutoff(season: StoredSeason, day: date) -> float | None:
-    """Return the forecast's cutoff in mm/day for the visit on a day, which may be unfinished.
+def _get_only_group(season: StoredSeason) -> Group:
+    first, *others = season.groups
+    if others:
+        names = tuple(group.name for group in season.groups)
+        message = f"Block {first.block} has {len(names)} treatments, which need separate forecasts."
+        raise SeveralGroupsError(
+            message, f'Compare them, or choose one like "{first.name}".', names
+        )
+    return first
+
+
+def forecast_treatments(
+    season: StoredSeason,
+    assumptions: Assumptions = NO_ASSUMPTIONS,
+    with_strips: bool = False,
+    progress: Progress | None = None,
+) -> TrialSummary:
+    """Forecast each group of a block, and compare it with one that is named like a control.
+
+    Raises:
+        InputError: If no group has a forecast.
+    """
+    forecast = partial(
+        forecast_block, season, assumptions=assumptions, with_strips=with_strips, progress=progress
+    )
+    forecasters = {group: partial(forecast, group=group) for group in season.groups}
+    return summarize_trial(forecasters, find_control(forecasters))
+
+
+def list_newest_blocks(store: StoreReader) -> list[Block]:
+    """Return the blocks that were measured in the newest season, or raise InputError."""
+    last_days = {}
+    for season in store.iter_seasons():
+        if days := [day for day, visit in season.visits.items() if visit.scanned]:
+            last_days[season.block] = max(days)
+    if not last_days:
+        raise InputError("No block has been measured yet.", "Walk one, or import a table.")
+    newest = max(last_days.values())
+    return [block for block, day in last_days.items() if newest - day <= MAX_SEASON]
+
+
+def estimate_cutoff(season: StoredSeason, day: date, treatment: str = "") -> float | None:
+    """Return a treatment's cutoff in mm/day for the visit on a day, which may be unfinished.
 
     Returns None until that visit has the `REFERENCE_COUNT` growth rates that a reference needs.
     """
-    scans = season.visits[day].scans if day in season.visits else ()
+    all_scans = season.visits[day].scans if day in season.visits else ()
+    scans = (scan for scan in all_scans if season.get_treatment(scan.tag_id) == treatment)
     rows = (row for scan in scans for row in season.load_list(scan.tag_id, day).fruitlets)
     if sum(row.rate_mm_per_day is not None for row in rows) < REFERENCE_COUNT:
         return None
     try:
-        forecast = compute_forecast(build_record(season, load_clusters(season)), end=day)
+        clusters = load_clusters(season, treatment=treatment)
+        forecast = compute_forecast(build_record(season, clusters, treatment), end=day)
     except InputError:  # The visits may be too close together.
         return None
     return None if forecast.reference is None else forecast.reference.cutoff_mm_per_day
@@ -109,9 +157,17 @@ def load_clusters(
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
     progress: Progress | None = None,
+    treatment: str | None = None,
 ) -> dict[int, ClusterLists]:
-    """Return by tag the lists of the clusters that have any scan. See `forecast_block`."""
-    tags = [tag_id for tag_id, cluster in season.clusters.items() if select_scans(cluster)]
+    """Return by tag the lists of the clusters that have any scan.
+
+    A `treatment` of None selects all trees. `forecast_block` describes the other arguments.
+    """
+    tags = [
+        tag_id
+        for tag_id, cluster in season.clusters.items()
+        if select_scans(cluster) and treatment in (None, season.get_treatment(tag_id))
+    ]
     is_default = method is Association.GEOMETRY and size_rule in (None, method.size_rule)
     counted = progress(tags, len(tags)) if progress and tags else tags
     return {
@@ -120,12 +176,20 @@ def load_clusters(
     }
 
 
-def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> BlockRecord:
-    """Build the growth model's input from the lists, with the counts of what was left out."""
+def build_record(
+    season: StoredSeason, clusters: Mapping[int, ClusterLists], treatment: str | None = None
+) -> BlockRecord:
+    """Build the growth model's input from the lists, with the counts of what was left out.
+
+    The arguments are the result of `load_clusters`, and the `treatment` that it was given.
+    """
+    all_tags = *season.tree_of, *season.clusters
+    tags = {tag_id for tag_id in all_tags if treatment in (None, season.get_treatment(tag_id))}
+    trees = {label: season.get_tree(label) for label in season.trees}
     unanalyzed = Counter[date]()
     undecided = Counter[date]()
     for day, visit in season.visits.items():
-        for scan in visit.scans:
+        for scan in (scan for scan in visit.scans if scan.tag_id in tags):
             is_unanalyzed = any(capture.result is None for capture in scan.active)
             unanalyzed[day] += is_unanalyzed
             undecided[day] += _is_unfinished(scan, clusters)
@@ -133,11 +197,13 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
             if capture.tag_id is None and capture.id not in visit.retaken:
                 (undecided if capture.result else unanalyzed)[day] += 1
     lists = {tag_id: cluster.all_by_day for tag_id, cluster in clusters.items()}
-    record = build_block_record(season.block.label, lists)
-    counts = _collect_counts(season)
+    record = restore_table(season, build_block_record(season.block.label, lists), tags)
+    counts = {scan: count for scan, count in _collect_counts(season).items() if scan[0] in tags}
     return replace(
         record,
-        tree_of={tag: tree for tag, tree in season.tree_of.items() if tree is not None},
+        tree_of={tag: tree for tag, tree in season.tree_of.items() if tree and tag in tags},
+        trees={label: tree for label, tree in trees.items() if treatment in (None, tree.treatment)},
+        cluster_of={tag: number for tag, number in season.cluster_of.items() if tag != number},
         counts=counts,
         empty_scans=record.empty_scans.difference(counts),  # Counted fruit shows that it failed.
         unanalyzed=+unanalyzed,
@@ -147,7 +213,7 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
             for tag_id, cluster in clusters.items()
             for day, listed in cluster.by_day.items()
         },
-        disputed=frozenset(_iter_disputed_scans(season)),
+        disputed=frozenset(scan for scan in _iter_disputed_scans(season) if scan[0] in tags),
     )
 
 
@@ -235,8 +301,8 @@ def check_scans(
 
 
 def _has_decisive_conflict(season: StoredSeason) -> bool:
-    """Return whether two crews disagree about a setting, a spray or the date of a visit."""
-    decisive = events.SettingChanged, events.Sprayed, events.VisitRedated
+    """Return whether two crews disagree about a setting, a treatment, a spray or a visit's date."""
+    decisive = events.SettingChanged, events.TreeTreated, events.Sprayed, events.VisitRedated
     return any(isinstance(conflict.claims[0].event, decisive) for conflict in season.conflicts)
 
 
@@ -290,20 +356,21 @@ def write_block_report(
     """
     with open_read_only(data) as store:
         season = store.load_season(block)
-    forecast = forecast_block(season, assumptions=assumptions, with_strips=True)
-    return write_report(get_documents_folder(), forecast.block_name, forecast)
+    trial = forecast_treatments(season, assumptions, with_strips=True)
+    return write_report(get_documents_folder(), trial.name, trial)
 
 
-def write_report(folder: Path, name: str, forecast: ForecastSummary) -> Path:
+def write_report(folder: Path, name: str, shown: ForecastSummary | TrialSummary) -> Path:
     """Write or replace a file such as "Gala fruit set 2026-05-26.html", or raise StorageError.
 
     The date is that of the last visit. `folder` should not be hidden, because a browser that is
     installed as a snap cannot read hidden folders.
     """
-    from fieldcam.report.growth_page import render_forecast_page
+    from fieldcam.report.growth_page import render_report
 
+    forecast = shown if isinstance(shown, ForecastSummary) else next(iter(shown.forecasts.values()))
     words = [" ".join(re.findall(r"[\w-]+", name))[:60], "simulated" * forecast.simulated]
     last_visit = forecast.prediction.end.first
     path = folder / " ".join(filter(None, [*words, f"fruit set {last_visit}.html"]))
-    write_durably(path, render_forecast_page(forecast).encode())
+    write_durably(path, render_report(shown).encode())
     return path

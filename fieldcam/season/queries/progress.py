@@ -33,6 +33,8 @@ class BlockProgress:
     variety: str = ""
     visits: int = 0
     """The number of visits on which something was measured."""
+    groups: int = 1
+    """With several treatments, the block has no advice of its own."""
 
 
 def list_block_names(data: Path) -> list[str]:
@@ -48,7 +50,7 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
         for block in store.list_recent_blocks()[:MAX_BLOCKS]:
             season = store.load_season(block.id)
             advice = None
-            with suppress(InputError):  # A single visit gives no forecast.
+            with suppress(InputError):  # A single visit gives no forecast, nor does a trial.
                 advice = forecast_block(season).report.recommendation
             visits = season.visits.values()
             days = [
@@ -67,6 +69,7 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
                     last_photos=last_photos,
                     variety=block.variety,
                     visits=len(days),
+                    groups=len(season.groups),
                 )
             )
     return tuple(progress)

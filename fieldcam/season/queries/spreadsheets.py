@@ -17,12 +17,12 @@ from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
 from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
-from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.crop import plan_crop, plan_trees
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.season.queries.forecast import write_report
 from fieldcam.storage.spreadsheets.ledger import is_positional
-from fieldcam.types import SprayRecord
+from fieldcam.types import Setting, SprayRecord
 
 if TYPE_CHECKING:
     from fieldcam.storage.spreadsheets.calipers import CaliperTable
@@ -142,14 +142,18 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Fore
     # This loads SciPy, which the app must not do at startup.
     from fieldcam.growth.trees import compute_tree_forecasts
 
-    bloom = sheet.bloom_clusters
+    entered = {
+        Setting.BLOOM_CLUSTERS_PER_TREE: sheet.bloom_clusters,
+        Setting.TARGET_FRUIT_PER_TREE: sheet.target_fruit,
+    }
+    common = {setting: value for setting, value in entered.items() if value is not None}
     assumptions = sheet.load_assumptions()
-    plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
+    plan = plan_crop(table.observed, common)
     sprays: list[SprayRecord] | None = [] if sheet.is_unsprayed else None
     if sheet.sprayed_on is not None:
         sprays = [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
-    trees = compute_tree_forecasts(report.forecast, {})
+    trees = compute_tree_forecasts(report.forecast, plan_trees(table.observed, common))
     return summarize_forecast(report, table.notes, trees=trees, table=table.summary)
 
 

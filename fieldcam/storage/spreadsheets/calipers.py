@@ -426,7 +426,8 @@ def _leave_out_other_rows(
         ledger = ledgers[table.sheet.title]
         others = [row.number for row in table.rows if (table.sheet.title, row.number) not in kept]
         # A legend beside the rows of another block is about this one too.
-        cells = [cell for cell in ledger.find(others) if cell[1] in table.columns.values()]
+        columns = set(table.columns.values())
+        cells = [cell for cell in ledger.find(others) if cell[1] in columns]
         cells = ledger.find() if len(others) == len(table.rows) else cells
         ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Omission.OTHER_BLOCK)
 

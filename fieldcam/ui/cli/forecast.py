@@ -7,12 +7,13 @@ from dataclasses import asdict, dataclass
 from datetime import date
 from functools import partial
 from pathlib import Path
-from typing import Annotated, TypedDict
+from typing import Annotated, Any, TypedDict
 
 from cyclopts import Group, Parameter
 
 import fieldcam
-from fieldcam._util.command_line import Json, PositiveNumber, Roles, Switch, parse_with
+from fieldcam._util.command_line import Json, Switch, parse_with
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Question
 from fieldcam.growth.warnings import WarningCode
@@ -20,47 +21,19 @@ from fieldcam.tracking.tracks import Association, SizeRule
 from fieldcam.types.blocks import NO_SPRAY
 from fieldcam.ui.cli.common import announce_default_block
 from fieldcam.ui.cli.console import ask, emit_either, is_terminal, narrate, show_progress
-from fieldcam.ui.cli.options import DataFolder, Day, Name, answer_to, parse_day, warn_if_implausible
+from fieldcam.ui.cli.options import DataFolder, Day, Name, answer_to, parse_day
+from fieldcam.ui.cli.table_options import NO_TABLE_OPTIONS, TableOptions
 
 HTML_REASON = "the report is an HTML page"
 SPRAY_QUESTION = (
     "The crop is heavy, but a recent spray may still be acting. When did you last spray thinner?\n"
     "Type the date as YYYY-MM-DD, or none. Press Enter to see the figures without advice."
 )
-Forecaster = Callable[..., "fieldcam.Forecast"]
-
-
-def _parse_dates(text: str) -> tuple[date, ...]:
-    return tuple(parse_day(part.strip()) for part in text.split(","))
+Forecaster = Callable[..., "fieldcam.Comparison"]
 
 
 def _parse_spray(text: str) -> date | None:
     return None if text.strip().lower() == NO_SPRAY else parse_day(text)
-
-
-@Parameter(
-    name="*", group=Group("Options for a table (a stored block uses its Setup)", sort_key=101)
-)
-@dataclass(frozen=True, kw_only=True)
-class TableOptions:
-    """The options that apply only to a caliper table.
-
-    Attributes:
-        dates: The visit dates, if the table only numbers its visits.
-        ignore_unread: State that the table's unread text and formats don't matter.
-        bloom_clusters: Mean flower clusters per tree.
-        target: Target crop load in fruit/tree.
-        trunk: Mean trunk girth, as "12.6 cm", or diameter, as "d 4 cm".
-        per_cm2: Target fruit per cm2 of trunk cross-section.
-    """
-
-    dates: Annotated[tuple[date, ...] | None, parse_with(_parse_dates, "D1,D2,...")] = None
-    role: Roles = ()
-    ignore_unread: Switch = False
-    bloom_clusters: PositiveNumber | None = None
-    target: PositiveNumber | None = None
-    trunk: Annotated[str | None, Parameter(metavar="GIRTH")] = None
-    per_cm2: PositiveNumber | None = None
 
 
 @Parameter(name="*", group=Group("Options for a stored block", sort_key=102))
@@ -110,6 +83,8 @@ class _Season(TypedDict):
     start: date | None
     end: date | None
     baseline: date | None
+    as_of: date | None
+    control: str | None
 
 
 def print_forecast(
@@ -117,43 +92,60 @@ def print_forecast(
     /,
     *,
     block: Name | None = None,
+    all_blocks: Annotated[Switch, Parameter(name="--all")] = False,
+    control: Name | None = None,
     calipers: Path | None = None,
     start: Annotated[Day | None, Parameter(name="--from")] = None,
     end: Annotated[Day | None, Parameter(name="--to")] = None,
     baseline: Day | None = None,
+    as_of: Day | None = None,
     sprayed: Annotated[
         Sequence[date | None], parse_with(_parse_spray, "DATE|none", repeated=True)
     ] = (),
-    table_options: TableOptions = TableOptions(),
+    table_options: TableOptions = NO_TABLE_OPTIONS,
     photos: PhotoOptions = PhotoOptions(),
     answers: Answers = Answers(),
     report: Path | None = None,
+    trees: Path | None = None,
     details: Switch = False,
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
     """Predict fruit set and recommend whether to thin again.
 
+    Several blocks or treatments get a row each.
+
     Args:
         table: A caliper table or workbook. Without one, a stored block is used.
-        block: A stored block (default: the newest with two visits), or a table's group.
+        block: A stored block (default: the newest with two visits), or a table's group. One
+            treatment is named as in Gala/NAA.
+        all_blocks: Forecast all stored blocks of the newest season.
+        control: Compare each treatment's fruit set with this one's.
         calipers: The same as TABLE.
         start: The earlier of the two visits.
         end: The later visit (default: the newest).
         baseline: The visit whose clusters are counted (default: the first that was not cut short).
+        as_of: Give the advice of this day, from the visits and sprays up to it (default: today).
         sprayed: The date of a thinning spray, or none. THIN AGAIN needs it, unless it is stored in
             the block's Setup. Can be repeated.
         report: Write a printable HTML report.
+        trees: Write a CSV table with a row for each tree.
         details: Also show the counts, the clusters and the warnings in full.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.ui.cli.forecast_text import format_forecast
+    from fieldcam.ui.cli.forecast_text import format_forecast, format_trial
 
     if table is not None and calipers is not None:
         raise InputError(f"Two tables were given: {table} and {calipers}.", "Name only one.")
     table = table or calipers
     if report is not None:
         check_target(report, ".html", HTML_REASON)
+    if trees is not None:
+        check_target(trees, ".csv", "the trees are written as CSV")
+        if table is not None and trees.exists() and table.exists() and trees.samefile(table):
+            raise InputError(f"--trees would overwrite {table}.", "Choose another file name.")
+    if all_blocks and block is not None:
+        raise InputError("--all and --block exclude each other.", "Give one of them.")
     days = [day for day in sprayed if day is not None]
     if days and None in sprayed:
         raise InputError("--sprayed is both a date and none.", "Give only one of them.")
@@ -161,27 +153,50 @@ def print_forecast(
         start=start,
         end=end,
         baseline=baseline,
+        as_of=as_of,
+        control=control,
         sprayed=days if sprayed else None,
         answers=answers.to_dict(),
     )
     if table is None:
-        _reject_table_options(table_options, answers)
+        _reject_table_options(table_options)
         with fieldcam.open(data) as folder:
-            forecast = _forecast(_open_block(folder, block, photos, report is not None), shared)
+            stored = _open_blocks(folder, block, all_blocks, photos, report is not None)
+            comparison = _compare(stored, shared)
+        made = (k for summary in comparison.details.forecasts.values() for k in summary.assumptions)
+        if answers.blank and all(k.choice.chosen.question is not Question.BLANK for k in made):
+            raise InputError("--blank requires a caliper table.", "This block has no blank cells.")
     else:
         _reject_photo_options(photos)
-        forecast = _forecast(_open_table(table, block, table_options), shared)
+        comparison = _compare(_open_table(table, block, table_options), shared)
+    if trees is not None:
+        _write_trees(trees, comparison)
     if report is not None:
-        write_target(report, forecast.to_html().encode())
+        write_target(report, comparison.to_html().encode())
         narrate(f"Wrote {report}.")
-    lines = format_forecast(forecast.details, details)
-    emit_either(as_json, forecast.to_dict(), lines)
+    if len(comparison.details.groups) > 1 or all_blocks or control is not None:
+        document = comparison.to_dict() if as_json else {}
+        emit_either(as_json, document, format_trial(comparison.details, details))
+    else:
+        (forecast,) = comparison.forecasts.values()
+        emit_either(as_json, forecast.to_dict(), format_forecast(forecast.details, details))
 
 
-def _forecast(compute: Forecaster, shared: _Season) -> fieldcam.Forecast:
-    """Compute a forecast. In a terminal, ask for the last spray if the advice waits for it."""
+def _write_trees(path: Path, comparison: fieldcam.Comparison) -> None:
+    from fieldcam._util.atomic import write_target
+    from fieldcam.storage.formats.output import format_csv_table
+
+    if not (rows := comparison.to_tree_records()):
+        raise InputError("No cluster has a tree.", "Name the trees, or leave out --trees.")
+    write_target(path, format_csv_table(list(rows[0]), rows).encode())
+    narrate(f"Wrote {format_count(len(rows), 'tree')} to {path}.")
+
+
+def _compare(compute: Forecaster, shared: _Season) -> fieldcam.Comparison:
+    """Compute the forecasts. In a terminal, ask for the last spray if one alone waits for it."""
     forecast = compute(**shared)
-    if forecast.details.advice.cause is not WarningCode.UNKNOWN_SPRAY or not is_terminal():
+    causes = [row.summary and row.summary.advice.cause for row in forecast.details.groups]
+    if causes != [WarningCode.UNKNOWN_SPRAY] or not is_terminal():
         return forecast
     while answer := ask(SPRAY_QUESTION):
         try:
@@ -195,10 +210,7 @@ def _forecast(compute: Forecaster, shared: _Season) -> fieldcam.Forecast:
 
 def _open_table(path: Path, block: str | None, table: TableOptions) -> Forecaster:
     """Read a caliper table, and return the function that forecasts from it."""
-    from fieldcam.types.trunks import parse_girth_mm
-
-    girth_mm = None if table.trunk is None else parse_girth_mm(table.trunk)
-    _warn_about_implausible_options(table, girth_mm)
+    plan: dict[str, Any] = table.check_plan()
     calipers = fieldcam.read_calipers(
         path,
         block=block,
@@ -206,40 +218,36 @@ def _open_table(path: Path, block: str | None, table: TableOptions) -> Forecaste
         roles=dict(table.role),
         ignore_unread=table.ignore_unread,
     )
-    if table.per_cm2 is not None and table.target is not None:
-        narrate("--per-cm2 was ignored, because --target takes precedence.")
-    return partial(
-        calipers.forecast,
-        bloom_clusters=table.bloom_clusters,
-        target=table.target,
-        trunk_girth_mm=girth_mm,
-        per_cm2=table.per_cm2,
-    )
+    return partial(calipers.compare, **plan)
 
 
-def _open_block(
-    folder: fieldcam.DataFolder, block: str | None, photos: PhotoOptions, with_photos: bool
+def _open_blocks(
+    folder: fieldcam.DataFolder,
+    block: str | None,
+    all_blocks: bool,
+    photos: PhotoOptions,
+    with_photos: bool,
 ) -> Forecaster:
-    """Find a stored block, and return the function that forecasts from it."""
-    stored = folder.block(block)
-    if block is None:
+    """Find the stored blocks, and return the function that forecasts from them."""
+    stored = folder if all_blocks else folder.block(block)
+    if isinstance(stored, fieldcam.Block) and block is None:
         announce_default_block(stored.name, len(folder.blocks))
+    is_single = isinstance(stored, fieldcam.Block) and not stored.treatments
     return partial(
-        stored.forecast,
+        stored.compare,
         associate=photos.associate,
         same_day=photos.same_day,
         photos=with_photos,
-        progress=lambda clusters, total: show_progress(clusters, total, "cluster"),
+        progress=partial(show_progress, noun="cluster") if is_single else None,
     )
 
 
-def _reject_table_options(table: TableOptions, answers: Answers) -> None:
+def _reject_table_options(table: TableOptions) -> None:
     """Raise InputError if an option that requires a table was given without one.
 
     A stored block takes these values from its Setup screen instead.
     """
-    given = asdict(table) | {"blank": answers.blank}
-    for name, value in given.items():
+    for name, value in asdict(table).items():
         if value:
             raise InputError(
                 f"--{name.replace('_', '-')} requires a caliper table.",
@@ -260,19 +268,3 @@ def _reject_photo_options(photos: PhotoOptions) -> None:
                 f"{option} applies to stored photos and cannot be used with a table.",
                 f"Leave out {option}, or leave out the table to forecast from photos.",
             )
-
-
-def _warn_about_implausible_options(table: TableOptions, girth_mm: float | None) -> None:
-    """Warn on stderr about each bloom count, crop target or girth that is implausible."""
-    from fieldcam.types import Setting
-    from fieldcam.types.plausibility import SETTING_RANGES
-
-    given = {
-        Setting.BLOOM_CLUSTERS_PER_TREE: table.bloom_clusters,
-        Setting.TARGET_FRUIT_PER_TREE: table.target,
-        Setting.TARGET_FRUIT_PER_CM2: table.per_cm2,
-        Setting.TRUNK_GIRTH_MM: girth_mm,
-    }
-    for setting, value in given.items():
-        if value is not None:
-            warn_if_implausible(value, SETTING_RANGES[setting])

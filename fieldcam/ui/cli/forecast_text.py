@@ -7,6 +7,7 @@ from fieldcam._util.text import format_count, format_table
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.summary import ForecastSummary, Gauge, GrowthRates, Prediction
+from fieldcam.report.trials import TrialSummary
 
 WIDTH = 60
 """The columns of the gauge and the histogram."""
@@ -48,6 +49,21 @@ def format_forecast(summary: ForecastSummary, details: bool = False) -> Iterator
         yield from _format_details(summary)
     else:
         yield from ("", "Add --details for the counts, the clusters and the warnings in full.")
+
+
+def format_trial(trial: TrialSummary, details: bool = False) -> Iterator[str]:
+    """Format a row for each group; `details` adds each group's whole forecast."""
+    rows = [trial.headings, *map(trial.format_row, trial.groups)]
+    yield from format_table(rows, trial.alignment)
+    yield from ("", *trial.caption)
+    yield from _format_section("Advice", trial.list_reasons())
+    yield from _format_section("Warnings", trial.list_warnings())
+    yield from _format_section("Assumptions", trial.list_assumptions())
+    if not details:
+        yield from ("", "Choose one group with --block, or add --details for all of them in full.")
+        return
+    for group, summary in trial.forecasts.items():
+        yield from ("", f"== {group.name} ==", *format_forecast(summary, details))
 
 
 def format_gauge(gauge: Gauge, width: int) -> tuple[str, str]:
@@ -109,7 +125,7 @@ def _format_details(summary: ForecastSummary) -> Iterator[str]:
     yield from _format_section("From the lists to the crop load", summary.calculation_lines)
     rows: list[tuple[str, ...]] = [("tag", "tree", "first", "set", "drop", "fallen", "unsized")]
     for cluster in summary.clusters:
-        rows.append((str(cluster.tag_id), cluster.tree or "", *map(str, astuple(cluster.counts))))
+        rows.append((str(cluster.number), cluster.tree or "", *map(str, astuple(cluster.counts))))
     yield from ("", "Clusters:", *format_table(rows, "><>>>>>"))
 
 

@@ -109,16 +109,22 @@ def test_content_that_changes_only_the_figures_gets_a_warning() -> None:
     "edit",
     [
         add_column("Notes", lambda k: "russet" if k == 7 else None),
-        add_column("Bloom", lambda k: 60 + 3 * (k // 70)),
         add_column("Position", lambda k: "lateral" if k % 5 else "king"),
         add_column("ID", lambda k: f"F{k:03d}"),
         style("ABCDE", ROWS[4::5], "fill", RED),
         style("E", ROWS[7:8], "comment", Comment("bird peck", "")),
     ],
-    ids=["note", "bloom", "position", "names", "every-fifth-row", "comment"],
+    ids=["note", "position", "names", "every-fifth-row", "comment"],
 )
 def test_other_harmless_additions(tmp_path: Path, edit: Edit) -> None:
     assert advise(edit_control(tmp_path, edit)) == CONTROL
+
+
+def test_bloom_column_gives_each_tree_its_count(tmp_path: Path) -> None:
+    path = edit_control(tmp_path, add_column("Bloom", lambda k: 60 + 3 * (k // 70)))
+    table = fieldcam.read_calipers(path)
+    crop = table.forecast(bloom_clusters=70).to_dict()["crop"]
+    assert (crop["bloom_clusters_per_tree"], table.unread) == (66, {})
 
 
 @pytest.mark.parametrize(

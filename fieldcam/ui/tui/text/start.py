@@ -73,6 +73,8 @@ def find_due(block: BlockProgress, today: date) -> Due:
         return Due("Measure when the fruitlets are 6 to 7 mm wide.", Step.WALK)
     if today - last > MAX_SEASON:
         return Due(f"The season is over. The last visit was on {format_day(last)}, {last.year}.")
+    if block.groups > 1 and block.visits > 1:
+        return Due(f"See the advice for its {block.groups} treatments.", Step.FORECAST)
     window = advice and advice.evidence.window
     if advice is not None:
         if advice.cause in _NEEDS_ANSWER:
