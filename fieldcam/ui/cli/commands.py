@@ -21,7 +21,7 @@ COMMANDS = {
         "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
         "import": (
             "imports:import_captures",
-            "Analyze and store the videos of a walk, or a folder of photos.",
+            "Analyze and store the videos of a walk, a folder of photos, or a caliper table.",
         ),
         "demo": ("demo:play_demo", "Play a recorded walk, a retake and a sync."),
         "sync": ("sync:sync", "Push photos to a remote, or pull from one."),

@@ -29,7 +29,9 @@ from fieldcam.ui.cli.console import (
     narrate,
     open_progress,
 )
+from fieldcam.ui.cli.import_table import TABLE_SUFFIXES, store_table, withdraw_stored_table
 from fieldcam.ui.cli.options import DataFolder, Day, Name, TagSize
+from fieldcam.ui.cli.table_options import NO_TABLE_OPTIONS, TableOptions
 
 if TYPE_CHECKING:
     from fieldcam.workflows.importing.requests import (
@@ -82,15 +84,17 @@ def import_captures(
     force: Switch = False,
     accept_confirm: Switch = False,
     tag_size_mm: TagSize = None,
+    table_options: TableOptions = NO_TABLE_OPTIONS,
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Analyze and store the videos of a walk, or a folder of photos.
+    """Analyze and store the videos of a walk, a folder of photos, or a caliper table.
 
     A loop that is in doubt is held back, and the exit status is then 1. The others go in.
 
     Args:
-        source: A video, a folder with videos at any depth, a wildcard, or a folder of photos.
+        source: A video, a folder with videos at any depth, a wildcard, a folder of photos, or a
+            caliper table.
         more: More videos or folders of videos.
         block: The block to import into: one variety in one orchard in one season. Only --withdraw
             needs none.
@@ -107,13 +111,26 @@ def import_captures(
         accept_confirm: Also use the lists that have a photo with the verdict CONFIRM.
     """
     from fieldcam.storage.store.folder import resolve_data_path
-    from fieldcam.workflows.importing.requests import ImportRequest
-    from fieldcam.workflows.importing.run import withdraw_import
 
     if replace and withdraw:
         raise InputError("--replace and --withdraw exclude each other.", "Give one of them.")
     if phone and calibration:
         raise InputError("--phone and --calibration exclude each other.", "A phone needs none.")
+    if block is None and not withdraw:
+        raise InputError("The import needs a block.", "Name it, as in --block North.")
+    if source.suffix.lower() in TABLE_SUFFIXES and not source.is_dir():
+        if any((more, phone, calibration, day, bare, force, accept_confirm, tag_size_mm)):
+            raise InputError(
+                "A table is imported alone, and without the options for videos.", "Leave those out."
+            )
+        if block is None or withdraw:
+            return withdraw_stored_table(source, resolve_data_path(data), block, as_json)
+        return store_table(source, resolve_data_path(data), block, table_options, replace, as_json)
+    if table_options != NO_TABLE_OPTIONS:
+        raise InputError(f"{source} is not a caliper table.", "Leave out the options for one.")
+    from fieldcam.workflows.importing.requests import ImportRequest
+    from fieldcam.workflows.importing.run import withdraw_import
+
     request = ImportRequest(
         (source, *more),
         resolve_data_path(data),
@@ -127,13 +144,11 @@ def import_captures(
         bare_tags=frozenset(bare or ()),
         is_forced=force,
     )
-    if withdraw:
+    if block is None or withdraw:
         withdrawals = withdraw_import(request)
         lines = [withdrawal.label for withdrawal in withdrawals]
         lines.append("The photos stay on disk. To use them, import the files with --replace.")
         emit_either(as_json, {"withdrawn": list(map(_describe_withdrawal, withdrawals))}, lines)
-    elif block is None:
-        raise InputError("The import needs a block.", "Name it, as in --block North.")
     else:
         _import(_ask_for_tag_size(request, block) if is_interactive() else request, as_json)
 
