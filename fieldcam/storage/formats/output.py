@@ -1,4 +1,4 @@
-"""Helpers for JSON and CSV output.
+"""Helpers for JSON, CSV and workbook output.
 
 If a JSON document is built with `asdict`, the value's field names are part of the public contract.
 CSV cells are escaped so that spreadsheet programs do not run them as formulas.
@@ -40,6 +40,24 @@ def format_csv(rows: Iterable[Sequence[object]]) -> str:
 def format_csv_table(columns: Sequence[str], rows: Iterable[Mapping[str, object]]) -> str:
     """Format mappings as CSV with a header, leaving missing values empty."""
     return format_csv([columns, *([row.get(name) for name in columns] for row in rows)])
+
+
+def format_workbook(columns: Sequence[str], rows: Iterable[Mapping[str, object]]) -> bytes:
+    """Format mappings as an .xlsx file with a header, in which no text is a formula."""
+    from openpyxl import Workbook
+
+    book = Workbook()
+    sheet = book.worksheets[0]
+    sheet.freeze_panes = "A2"
+    for values in (columns, *([row.get(name) for name in columns] for row in rows)):
+        sheet.append(list(values))
+    for cells in sheet.iter_rows():
+        for cell in cells:
+            if isinstance(cell.value, str):
+                cell.data_type = "s"
+    file = io.BytesIO()
+    book.save(file)
+    return file.getvalue()
 
 
 def escape_formula(cell: str) -> str:

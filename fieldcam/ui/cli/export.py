@@ -76,6 +76,32 @@ def export_csv(
             narrate(f"Wrote {format_count(len(written), 'row')} to {target}.")
 
 
+@app.command(name="fruitlets")
+def export_fruitlets(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None) -> None:
+    """Export a row for each fruitlet and visit, with its treatment and predicted fate.
+
+    Args:
+        out: The CSV or .xlsx file to write.
+    """
+    from fieldcam._util.atomic import check_new_target, write_target
+    from fieldcam.season.queries.export import FATE_COLUMNS, iter_fate_rows
+    from fieldcam.storage.formats.output import format_csv_table, format_workbook
+
+    is_workbook = out.suffix.lower() == ".xlsx"
+    check_new_target(out, ".xlsx" if is_workbook else ".csv", f"{CSV_REASON}, or as .xlsx")
+    rows: list[Row] = []
+    for season in _iter_seasons(block, data):
+        warn_about_gaps(season)
+        rows += iter_fate_rows(season)
+    if not rows:
+        raise InputError("No cluster has been measured yet, so there is nothing to export.")
+    if is_workbook:
+        write_target(out, format_workbook(FATE_COLUMNS, rows))
+    else:
+        write_target(out, format_csv_table(FATE_COLUMNS, rows).encode())
+    narrate(f"Wrote {format_count(len(rows), 'row')} to {out}.")
+
+
 @app.command(name="wide")
 def export_wide(out: Path, /, *, block: OneBlock = None, data: DataFolder = None) -> None:
     """Export a row for each fruitlet and a column for each visit.
