@@ -5,7 +5,7 @@ starting at the upper left, with crosses as cut marks. The PDF writer supports o
 and Helvetica text.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from itertools import groupby, product
@@ -22,6 +22,8 @@ MARGIN_MM = 10.0
 QUIET_CELLS = 2
 """The white margin around a tag. The detector needs one cell."""
 LABEL_MM = 4.0
+CAPTION_MM = 3.5
+"""The height of the line for a tag's block and tree."""
 RULER_MM = 100
 RULER_HEIGHT_MM = 18.0
 LINE_MM = 0.15
@@ -77,6 +79,7 @@ class SheetLayout:
 
     paper: Paper
     tag_size_mm: float
+    caption_mm: float = 0.0
 
     @property
     def cell_mm(self) -> float:
@@ -87,7 +90,7 @@ class SheetLayout:
     def card_mm(self) -> tuple[float, float]:
         """The width and height of a card: the tag, its quiet zone and the number below."""
         side = self.tag_size_mm + 2 * QUIET_CELLS * self.cell_mm
-        return side, side + LABEL_MM
+        return side, side + LABEL_MM + self.caption_mm
 
     @property
     def grid(self) -> tuple[int, int]:
@@ -109,25 +112,32 @@ class SheetLayout:
         return MARGIN_MM + column * width, self.paper.value[1] - MARGIN_MM - (row + 1) * height
 
 
-def make_tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperSheet, ...]:
-    """Lay out consecutive tags on as many pages as needed."""
+def make_tag_sheets(captions: Mapping[int, str], layout: SheetLayout) -> tuple[PaperSheet, ...]:
+    """Lay out some tags, each with the caption below its number, on as many pages as needed."""
     if layout.tag_size_mm < MIN_TAG_MM or not layout.per_page:
         raise InputError(
             f"Tags of {layout.tag_size_mm:g} mm cannot be printed on"
             f" {layout.paper.name.lower()} paper.",
             f"Choose a size of at least {MIN_TAG_MM:g} mm that fits the paper's width.",
         )
-    ids = range(first, first + count)
-    steps = range(0, count, layout.per_page)
-    return tuple(_make_tag_sheet(ids[step : step + layout.per_page], layout) for step in steps)
+    ids = list(captions)
+    pages = (ids[step : step + layout.per_page] for step in range(0, len(ids), layout.per_page))
+    return tuple(_make_tag_sheet(page, captions, layout) for page in pages)
 
 
-def _make_tag_sheet(ids: range, layout: SheetLayout) -> PaperSheet:
+def _make_tag_sheet(
+    ids: Sequence[int], captions: Mapping[int, str], layout: SheetLayout
+) -> PaperSheet:
     """Lay out one page of numbered tags with cut marks, a title and a ruler."""
     rectangles = [*_cut_marks(len(ids), layout), *ruler_rectangles()]
     texts = [_tag_title(ids, layout), *ruler_texts()]
     for index, tag_id in enumerate(ids):
         x_mm, y_mm = layout.corner_mm(index)
+        if caption := captions[tag_id]:
+            # Helvetica's letters are rarely wider on average than 0.62 times the font size.
+            size_mm = min(TEXT_MM, (layout.card_mm[0] - 2 * ARM_MM) / (0.62 * len(caption)))
+            texts.append(_center_digits(x_mm + layout.card_mm[0] / 2, y_mm + 1.8, size_mm, caption))
+        y_mm += layout.caption_mm
         rectangles += _tag_rectangles(tag_id, x_mm, y_mm + LABEL_MM, layout.cell_mm)
         center_mm = x_mm + layout.card_mm[0] / 2
         texts.append(_center_digits(center_mm, y_mm + 1.5, LABEL_MM, str(tag_id)))
@@ -185,7 +195,7 @@ def ruler_texts() -> Iterator[Text]:
         yield _center_digits(MARGIN_MM + mm, MARGIN_MM + 2, 2.5, str(mm))
 
 
-def _tag_title(ids: range, layout: SheetLayout) -> Text:
+def _tag_title(ids: Sequence[int], layout: SheetLayout) -> Text:
     """Return the page caption with the tag IDs, their size and the printing instruction."""
     text = (
         f"tag36h11 {ids[0]} to {ids[-1]}, black square {layout.tag_size_mm:g} mm. Print at"
@@ -266,7 +276,7 @@ def encode_pdf(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
     bodies = [
         f"<< /Type /Catalog /Pages {_PAGES} 0 R /ViewerPreferences {preferences} >>",
         f"<< /Type /Pages /Kids [{kids}] /Count {len(sheets)} >>",
-        "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>",
+        "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica /Encoding /WinAnsiEncoding >>",
     ]
     for number, sheet in zip(numbers, sheets, strict=True):
         content = "\n".join(_pdf_content(sheet))
@@ -299,6 +309,8 @@ def _pdf_rectangle(box: Rectangle) -> str:
 
 def _pdf_text(line: Text) -> str:
     escaped = line.text.replace("\\", r"\\").replace("(", r"\(").replace(")", r"\)")
+    codes = escaped.encode("cp1252", "replace")
+    escaped = "".join(chr(code) if code < 128 else f"\\{code:03o}" for code in codes)
     position = f"{line.x_mm:.4f} {line.y_mm:.4f}"
     return f"BT /F {line.height_mm:g} Tf {position} Td ({escaped}) Tj ET"
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 from fieldcam._util.command_line import Json, PositiveCount
 from fieldcam._util.text import format_count
@@ -13,6 +13,10 @@ from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.ui.cli.console import emit_either, narrate
 from fieldcam.ui.cli.options import DataFolder, Name, PaperSize, TagId, parse_plausible
 
+if TYPE_CHECKING:
+    from fieldcam.storage.journal.season import Season
+
+DEFAULT_COUNT = 70
 PRINT_HINT = (
     "Print on one side at 100%, without fitting to the page. The ruler must measure 100 mm."
 )
@@ -22,8 +26,8 @@ def print_tags(
     out: Path,
     /,
     *,
-    first: TagId = 0,
-    count: PositiveCount = 70,
+    first: TagId | None = None,
+    count: PositiveCount | None = None,
     tag_size_mm: Annotated[
         float, parse_plausible(SETTING_RANGES[Setting.TAG_SIZE_MM], "MM")
     ] = TAG_SIZE_MM,
@@ -36,22 +40,38 @@ def print_tags(
 
     Args:
         out: The PDF file to write.
-        first: The first tag number.
-        count: The number of tags.
+        first: The first tag number (default: 0, or the tags of the block's route).
+        count: The number of tags (default: 70).
         tag_size_mm: The side of each tag's black square.
-        block: The block that will use these tags, to check that its others are as large.
+        block: The block that will use these tags. Those on its route show the block and the tree,
+            and their size is checked against its others.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.report.printables import Paper, SheetLayout, encode_pdf, make_tag_sheets
+    from fieldcam.report.printables import (
+        CAPTION_MM,
+        Paper,
+        SheetLayout,
+        encode_pdf,
+        make_tag_sheets,
+    )
     from fieldcam.season.commands.blocks import check_tag_size_change, load_block
     from fieldcam.storage.store.folder import resolve_data_path
 
     check_target(out, ".pdf", "the tags are written as PDF")
-    last = first + count - 1
-    if last > HIGHEST_TAG_ID:
-        raise InputError(f"There is no tag {last}. The highest tag36h11 ID is {HIGHEST_TAG_ID}.")
-    layout = SheetLayout(Paper[paper.upper()], tag_size_mm)
-    sheets = make_tag_sheets(first, count, layout)
+    season = None if block is None else load_block(resolve_data_path(data), block)
+    places = {} if season is None else _name_places(season)
+    tags = list(places)
+    if first is not None or count is not None or not (season and season.is_planned and tags):
+        first = first or 0
+        if (last := first + (count or DEFAULT_COUNT) - 1) > HIGHEST_TAG_ID:
+            raise InputError(
+                f"There is no tag {last}. The highest tag36h11 ID is {HIGHEST_TAG_ID}."
+            )
+        tags = list(range(first, last + 1))
+    first, last = min(tags), max(tags)
+    captions = {tag_id: places.get(tag_id, "") for tag_id in tags}
+    layout = SheetLayout(Paper[paper.upper()], tag_size_mm, CAPTION_MM * any(captions.values()))
+    sheets = make_tag_sheets(captions, layout)
     write_target(out, encode_pdf(sheets, layout.paper))
     document = {
         "file": str(out),
@@ -65,7 +85,6 @@ def print_tags(
     }
     written = f"Wrote tags {first}-{last} ({format_count(len(sheets), 'page')}) to {out}."
     emit_either(as_json, document, [written, PRINT_HINT])
-    season = None if block is None else load_block(resolve_data_path(data), block)
     if season is not None and season.captures:
         if check_tag_size_change(tag_size_mm, season):
             narrate(
@@ -74,3 +93,13 @@ def print_tags(
             )
     elif tag_size_mm != TAG_SIZE_MM:
         narrate("Measure a printed tag, and give its size when you import, or in the app's Setup.")
+
+
+def _name_places(season: Season) -> dict[int, str]:
+    """Return the block and tree of each printable tag on a block's route, in walking order."""
+    places = {}
+    for tag_id in season.route:
+        if tag_id <= HIGHEST_TAG_ID and (tree := season.tree_of.get(tag_id)):
+            noun = "" if tree.lower().startswith("tree") else "tree "
+            places[tag_id] = f"{season.block.name}, {noun}{tree}"
+    return places

@@ -56,7 +56,7 @@ def sides_px(tag: TagPose) -> Floats:
 def test_every_tag_decodes_at_its_size(paper: Paper, size_mm: float) -> None:
     layout = SheetLayout(paper, size_mm)
     count = layout.per_page + 1
-    document = encode_pdf(make_tag_sheets(40, count, layout), paper)
+    document = encode_pdf(make_tag_sheets(dict.fromkeys(range(40, 40 + count), ""), layout), paper)
     found = [tag for page in pages(document) for tag in detect_tags(rasterize(page, paper))]
     assert sorted(tag.id for tag in found) == list(range(40, 40 + count))
     for tag in found:
@@ -69,7 +69,7 @@ def test_every_tag_decodes_at_its_size(paper: Paper, size_mm: float) -> None:
 
 def test_numbers_are_below_their_tags() -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
-    (sheet,) = make_tag_sheets(7, 3, layout)
+    (sheet,) = make_tag_sheets(dict.fromkeys(range(7, 7 + 3), ""), layout)
     image = rasterize(list(sheet.rectangles), Paper.A4)
     labels = {line.text: line for line in sheet.texts if line.height_mm == 4.0}
     tags = detect_tags(image)
@@ -95,7 +95,7 @@ def test_tags_are_within_margins_and_have_white_border() -> None:
 
 
 def test_the_ruler_is_100_mm_long() -> None:
-    (sheet,) = make_tag_sheets(0, 1, SheetLayout(Paper.LETTER, TAG_SIZE_MM))
+    (sheet,) = make_tag_sheets(dict.fromkeys(range(1), ""), SheetLayout(Paper.LETTER, TAG_SIZE_MM))
     low = [box for box in sheet.rectangles if box.y_mm < MARGIN_MM + RULER_HEIGHT_MM / 2]
     ticks = sorted(box.x_mm + box.width_mm / 2 for box in low if box.width_mm < 1)
     np.testing.assert_allclose(ticks, MARGIN_MM + np.arange(101))
@@ -108,7 +108,9 @@ def test_the_ruler_is_100_mm_long() -> None:
 @pytest.mark.parametrize("paper", list(Paper))
 def test_pdf_has_valid_cross_reference_table(paper: Paper) -> None:
     layout = SheetLayout(paper, TAG_SIZE_MM)
-    document = encode_pdf(make_tag_sheets(0, 2 * layout.per_page + 1, layout), paper)
+    document = encode_pdf(
+        make_tag_sheets(dict.fromkeys(range(2 * layout.per_page + 1), ""), layout), paper
+    )
     assert document.startswith(b"%PDF-1.4\n") and document.endswith(b"%%EOF\n")
     assert document.count(b"/Type /Page ") == 3 and b"/Count 3 " in document
     assert b"/PrintScaling /None" in document
@@ -133,7 +135,7 @@ def test_pdf_has_valid_cross_reference_table(paper: Paper) -> None:
 def test_cut_marks_are_only_at_cards(cards: int, crosses: int) -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
     assert layout.grid[0] == 4
-    (sheet,) = make_tag_sheets(0, cards, layout)
+    (sheet,) = make_tag_sheets(dict.fromkeys(range(cards), ""), layout)
     centers = {
         (round(box.x_mm + box.width_mm / 2, 3), round(box.y_mm + box.height_mm / 2, 3))
         for box in sheet.rectangles
@@ -159,7 +161,7 @@ def test_text_cannot_break_out_of_its_string() -> None:
 @pytest.mark.parametrize("size_mm", [1.0, 4.9, 150.0, 1e9])
 def test_size_too_large_for_paper_is_rejected(size_mm: float) -> None:
     with pytest.raises(InputError, match="cannot be printed"):
-        make_tag_sheets(0, 1, SheetLayout(Paper.A4, size_mm))
+        make_tag_sheets(dict.fromkeys(range(1), ""), SheetLayout(Paper.A4, size_mm))
 
 
 @pytest.mark.parametrize("command", [("tags-print",), ("calibrate", "--print-board")])
