@@ -91,6 +91,8 @@ class TreeInfo:
     """The tree's own bloom count, or else the block's."""
     girth_mm: float | None = None
     """The tree's own trunk girth, or else the block's."""
+    treatment: str = ""
+    replicate: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +117,11 @@ class SetupState:
     clusters: int = 0
     planned: bool = False
     """Whether the route was imported rather than learned by walking."""
+
+    @property
+    def treatments(self) -> list[str]:
+        """The distinct treatments of the trees."""
+        return list(dict.fromkeys(tree.treatment for tree in self.trees if tree.treatment))
 
     def get_setting(self, name: Setting) -> float | None:
         """Return a block-wide setting, or None if it is not set."""
@@ -191,7 +198,9 @@ class WalkSetup:
         for label in season.trees:
             settings = season.get_settings(label)
             bloom = settings.get(Setting.BLOOM_CLUSTERS_PER_TREE)
-            trees.append(TreeInfo(label, bloom, settings.get(Setting.TRUNK_GIRTH_MM)))
+            girth_mm = settings.get(Setting.TRUNK_GIRTH_MM)
+            tree = season.get_tree(label)
+            trees.append(TreeInfo(label, bloom, girth_mm, tree.treatment, tree.replicate))
         return replace(
             state,
             trees=tuple(trees),
@@ -320,9 +329,25 @@ class WalkSetup:
             return None, None
         return self.visit, self._load_season().tag_size_mm
 
-    def add_spray(self, day: date, product: str, rate: str) -> str:
-        """Record a thinning spray and return a status message. `rate` is text with its unit."""
-        self._store.append(events.Sprayed(self._require_block(), day, product, rate))
+    def set_treatment(self, label: str, treatment: str, replicate: str) -> str:
+        """Correct a tree's treatment and replicate, and return a status message."""
+        season = self._load_season()
+        spellings = {name.casefold(): name for name in season.treatments}
+        treatment = spellings.get(treatment.casefold(), treatment)
+        name = season.treated[label].name if label in season.treated else ""
+        stated = events.TreeTreated(season.block.id, label, treatment, replicate, name)
+        self._store.append(stated)
+        return f"Tree {label}: {stated.describe()}."
+
+    def add_spray(
+        self, day: date, product: str, rate: str, treatments: tuple[str, ...] = ()
+    ) -> str:
+        """Record a thinning spray of some treatments, or of all, and return a status message.
+
+        `rate` is text with its unit.
+        """
+        block = self._require_block()
+        self._store.append(events.Sprayed(block, day, product, rate, treatments=treatments))
         return f"Recorded {product} on {day}."
 
     def mark_unsprayed(self) -> str:
@@ -334,7 +359,9 @@ class WalkSetup:
         """Revoke a spray that was recorded by mistake and return a status message."""
         block = self._require_block()
         day = spray.sprayed_on
-        self._store.append(events.Sprayed(block, day, spray.product, is_removed=True))
+        self._store.append(
+            events.Sprayed(block, day, spray.product, is_removed=True, treatments=spray.treatments)
+        )
         return "The spray was removed."
 
     def plan_route(self, route: PlannedRoute) -> str:

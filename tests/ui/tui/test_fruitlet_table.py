@@ -89,7 +89,7 @@ def test_walk_is_drawn_before_its_cutoff_is_requested(tmp_path: Path) -> None:
             screen.show(state)
             request_cutoff.assert_not_called()
             await driven.settle()
-            request_cutoff.assert_called_once_with(state, state.day)
+            request_cutoff.assert_called_once_with(state, state.day, state.tag_id)
 
     drive(LARGE, script)
 

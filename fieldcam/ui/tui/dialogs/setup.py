@@ -21,6 +21,7 @@ from fieldcam.ui.tui.dialogs.trees import TreeTable
 from fieldcam.ui.tui.text.setup import (
     Subject,
     format_spray,
+    format_treatment,
     format_visit,
 )
 from fieldcam.workflows.walk import messages
@@ -64,6 +65,10 @@ def apply_change(change: Change, submit: Callable[[Change], object]) -> messages
         return messages.StorageFailed(error)
 
 
+def _fold_list(text: str) -> str:
+    return ",".join(answers.parse_text(part).casefold() for part in text.split(","))
+
+
 def _parse_plausible(setting: Setting, text: str) -> float | None:
     """Parse an optional setting, raising InputError if it is one that needs approval."""
     value = answers.parse_positive(text) if text.strip() else None
@@ -89,6 +94,7 @@ class SetupDialogs:
             Subject.FACTS: self.ask_details,
             Subject.TAGS: self.ask_tag_size,
             Subject.TREES: self.ask_trees,
+            Subject.TREATMENTS: self.ask_treatment,
             Subject.BLOOM: self.ask_bloom,
             Subject.TARGET: self.ask_target,
             Subject.TRUNK: self.ask_trunk,
@@ -172,6 +178,25 @@ class SetupDialogs:
         question = "How many trees are sampled? Count only those with clusters that you measure."
         self._ask_form(question, [Field("Trees")], change)
 
+    def ask_treatment(self) -> None:
+        """Ask for a tree, and then for its treatment and replicate."""
+
+        def chosen(index: int | None) -> None:
+            if index is None:
+                return
+            tree = self.state.trees[index]
+
+            def change(*texts: str) -> Change:
+                return partial(
+                    self.setup.set_treatment, tree.label, *map(answers.parse_text, texts)
+                )
+
+            fields = [Field("Treatment", tree.treatment), Field("Replicate", tree.replicate)]
+            self._ask_form(f"Tree {tree.label}:", fields, change)
+
+        lines = list(map(format_treatment, self.state.trees))
+        self.app.push_screen(ChoiceDialog("Which tree do you want to correct?", lines), chosen)
+
     def ask_bloom(self) -> None:
         """Ask for the bloom count of all trees and of each one."""
         question = "How many bloom clusters does each tree have?"
@@ -209,7 +234,13 @@ class SetupDialogs:
             day = Field("Date", today, self._parse_day)
             product = Field("Product", check=partial(answers.parse_name, what="The product"))
             fields = [day, product, Field("Rate, with unit")]
-            self._ask_form("Thinning spray:", fields, self._make_spray_change)
+            question = "Thinning spray:"
+            if names := ", ".join(self.state.treatments):
+                question = (
+                    f"Thinning spray. If it was not for all trees, name its treatments ({names})."
+                )
+                fields.append(Field("Treatments", check=self._parse_treatments))
+            self._ask_form(question, fields, self._make_spray_change)
 
         def ask_to_remove(index: int) -> None:
             spray = known[index]
@@ -300,9 +331,23 @@ class SetupDialogs:
     def _parse_day(self, text: str) -> date:
         return answers.parse_day(text, self.state.day)
 
-    def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
-        found = answers.parse_name(product, "The product")
-        return partial(self.setup.add_spray, self._parse_day(day), found, answers.parse_text(rate))
+    def _parse_treatments(self, text: str) -> tuple[str, ...]:
+        """Return the treatments in a comma-separated list. Their names may contain commas too."""
+        rest = f",{_fold_list(text)},"
+        found = set()
+        for name in sorted(self.state.treatments, key=len, reverse=True):
+            if (item := f",{_fold_list(name)},") in rest:
+                found.add(name)
+                rest = rest.replace(item, ",")
+        if unknown := rest.strip(","):
+            names = ", ".join(self.state.treatments)
+            raise InputError(f'There is no treatment "{unknown}".', f"Choose from {names}.")
+        return tuple(sorted(found))
+
+    def _make_spray_change(self, day: str, product: str, rate: str, treatments: str = "") -> Change:
+        spray = self._parse_day(day), answers.parse_name(product, "The product")
+        treated = self._parse_treatments(treatments)
+        return partial(self.setup.add_spray, *spray, answers.parse_text(rate), treated)
 
     def _ask_by_tree(self, question: str, name: Setting, read: Callable[[str], float]) -> None:
         """Open the table of trees for a setting. `read` parses the entered text."""

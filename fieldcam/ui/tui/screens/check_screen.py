@@ -90,9 +90,9 @@ class CheckingPage(Page):
         self._report_change = on_change
         self._viewfinder_line = PlainText(id="viewfinder")
         self.cutoff_mm_per_day: float | None = None
-        """The block's provisional cutoff on the day that is shown, if it has one."""
-        self._cutoff_for: tuple[object, date | None] = None, None
-        """The route's stops and the day of the last request for that. A move changes neither."""
+        """The provisional cutoff for the day and the treatment that are shown, if there is one."""
+        self._cutoff_for: tuple[object, tuple[date, str] | None] = None, None
+        """The route's stops, the day and the treatment of the last request for that."""
         self._last_press: tuple[Control | None, float] = None, -math.inf
         self._button_changed_s = -math.inf
         self._has_digits = False
@@ -119,18 +119,32 @@ class CheckingPage(Page):
         name = f"the {top.TITLE} screen" if isinstance(top, FullScreen) else "a menu or a dialog"
         return Prompt(build_covered_band(state, name))
 
-    def request_cutoff(self, state: WalkState, day: date) -> None:
-        """Compute the cutoff in the background. That of the same day stays meanwhile."""
+    def request_cutoff(self, state: WalkState, day: date, tag_id: int | None) -> None:
+        """Compute a cluster's cutoff in the background.
+
+        That of the same day and treatment stays meanwhile.
+        """
+        subject = day, state.season.get_treatment(tag_id)
 
         def show(cutoff_mm_per_day: float | None) -> None:
-            self.cutoff_mm_per_day = cutoff_mm_per_day
-            self.redraw()
+            if subject == self._cutoff_for[1]:
+                self.cutoff_mm_per_day = cutoff_mm_per_day
+                self.redraw()
 
-        if day != self._cutoff_for[1]:
+        if subject != self._cutoff_for[1]:
             self.cutoff_mm_per_day = None
-        if (state.route.stops, day) != self._cutoff_for:
-            self._cutoff_for = state.route.stops, day
-            self.load_in_background(partial(estimate_cutoff, state.season, day), show, "cutoff")
+        if (state.route.stops, subject) != self._cutoff_for:
+            self._cutoff_for = state.route.stops, subject
+            self.load_in_background(
+                partial(estimate_cutoff, state.season, *subject), show, "cutoff"
+            )
+
+    def drop_other_cutoff(self, state: WalkState) -> None:
+        """Forget the cutoff as soon as the walk reaches a tree of another treatment."""
+        subject = self._cutoff_for[1]
+        if subject is not None and subject[1] != state.season.get_treatment(state.tag_id):
+            self.cutoff_mm_per_day = None
+            self._cutoff_for = None, None
 
     def show_viewfinder(self, status: str) -> None:
         """Show the viewfinder's status, if it has one."""
@@ -364,7 +378,7 @@ class CheckScreen(CheckingPage):
         if opened.shown is not None:
             self.tag_id = opened.shown.tag_id
             self.day = opened.shown.day
-            self.request_cutoff(self.state, self.day)
+            self.request_cutoff(self.state, self.day, self.tag_id)
         self.check.show(opened.photos, is_at_tree=False)
         if opened.photos is not None and self._number is not None:
             self.check.open_match(self._number)

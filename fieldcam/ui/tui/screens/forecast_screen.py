@@ -14,9 +14,10 @@ from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.summary import ForecastSummary
+from fieldcam.report.trials import TrialSummary
 from fieldcam.season.commands.state import WalkState
-from fieldcam.season.queries.forecast import forecast_block
-from fieldcam.types import EntryId, parse_fruit_number
+from fieldcam.season.queries.forecast import forecast_block, forecast_treatments
+from fieldcam.types import EntryId, Group, parse_fruit_number
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.text import forecast as text
@@ -55,6 +56,9 @@ class BaseForecastScreen(FullScreen):
         """Yield the recommendation, and below it the summary or the details."""
         yield BandPanel()
         yield PlainText(id="waiting")
+        with Vertical(id="trial"):
+            yield titled(Table("groups"), "Treatments")
+            yield titled(ScrollPanel(PlainText(id="trial-lines"), id="trial-notes"), "Notes")
         with Vertical(id="summary"):
             with Horizontal(id="tiles"):
                 for title in text.TILES:
@@ -110,24 +114,28 @@ class BaseForecastScreen(FullScreen):
 
     def action_scroll(self, by: int) -> None:
         """Scroll the text by one page."""
-        panel = self.query_one("#report" if self.has_class("-details") else "#check", ScrollPanel)
+        shown = "#report" if self.has_class("-details") else "#check"
+        panel = self.query_one("#trial-notes" if self.has_class("-trial") else shown, ScrollPanel)
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next row of the details' list, or scroll the trees."""
         self.query_one("#by-tree", Table).scroll_relative(y=by, animate=False)
-        table = self.query_one("#clusters", Table)
+        table = self.query_one("#groups" if self.has_class("-trial") else "#clusters", Table)
         table.select(max(table.cursor_row + by, 0))
 
     def on_table_clicked(self, event: Table.Clicked) -> None:
         """Select the row that was clicked."""
-        self.query_one("#clusters", Table).select(event.row)
+        is_group = event.table.id == "groups"
+        self.query_one("#groups" if is_group else "#clusters", Table).select(event.row)
 
     def show_progress(self, sentence: str) -> None:
         """Say in the band what is being done."""
         self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", sentence))
 
-    def show_forecast(self, summary: ForecastSummary | None, problem: str = "") -> None:
+    def show_forecast(
+        self, summary: ForecastSummary | None, problem: str = "", treatment: str = ""
+    ) -> None:
         """Remember and display a finished forecast, or the reason why there is none."""
         self._summary = summary
         self.set_class(summary is not None, "-ready")
@@ -137,7 +145,7 @@ class BaseForecastScreen(FullScreen):
             hint = "A forecast needs two visits, at least three days apart."
             self.query_one("#waiting", PlainText).update(hint)
             return
-        self.query_one(BandPanel).show(text.build_advice_band(summary))
+        self.query_one(BandPanel).show(text.build_advice_band(summary, treatment))
         tiles = self.query(".tile").results(PlainText)
         for tile, (figure, caption) in zip(tiles, text.list_figures(summary), strict=True):
             tile.update(Content.assemble((figure, "bold"), "\n", (caption, "$secondary")))
@@ -183,7 +191,7 @@ class ForecastScreen(BaseForecastScreen, Page):
         " Select one and press Enter to open it."
     )
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape", "app.leave_page", "Back", tooltip="Back"),
+        Binding("escape", "back", "Back", tooltip="Back"),
         Binding("equals_sign", "matches", "Match", tooltip="Uncertain matches"),
         Binding("c", "app.check", "Check", tooltip="Go through the lists to check"),
         Binding("ctrl+s", "app.report", "Report", tooltip="Write the printable report"),
@@ -198,6 +206,9 @@ class ForecastScreen(BaseForecastScreen, Page):
         self._answers = answers
         self._computed_for: object = None
         self._lists_matches = False
+        self._trial: TrialSummary | None = None
+        """The forecasts of the block's treatments, if it has several."""
+        self._opened: Group | None = None
 
     def show(self, state: WalkState) -> None:
         """Display a new state, and compute the forecast again if its input has changed."""
@@ -206,17 +217,51 @@ class ForecastScreen(BaseForecastScreen, Page):
         if (state.season, self.assumptions) != self._computed_for:
             self._computed_for = state.season, self.assumptions
             compute = partial(self._compute, state, self.assumptions)
-            self.load_in_background(compute, lambda found: self.show_forecast(*found))
+            self.load_in_background(compute, lambda found: self._show_result(*found))
 
     def _compute(
         self, state: WalkState, assumptions: Assumptions
-    ) -> tuple[ForecastSummary | None, str]:
+    ) -> tuple[ForecastSummary | TrialSummary | None, str]:
         """Return the forecast, or None with the reason. This runs in a worker thread."""
+        season = state.season
         try:
-            found = forecast_block(state.season, assumptions=assumptions, progress=self._track)
+            if len(season.groups) > 1:
+                return forecast_treatments(season, assumptions, progress=self._track), ""
+            return forecast_block(season, assumptions=assumptions, progress=self._track), ""
         except InputError as error:
             return None, str(error)
-        return found, ""
+
+    def _show_result(self, found: ForecastSummary | TrialSummary | None, problem: str = "") -> None:
+        """Display a block's forecast, its list of treatments, or the one that is open."""
+        self._trial = found if isinstance(found, TrialSummary) else None
+        self.remove_class("-trial")
+        if not isinstance(found, TrialSummary):
+            self.show_forecast(found, problem)
+        elif row := next((row for row in found.groups if row.group == self._opened), None):
+            self.show_forecast(row.summary, row.problem, row.group.treatment or "No treatment")
+        else:
+            self._show_treatments(found)
+
+    def _show_treatments(self, trial: TrialSummary) -> None:
+        self.show_forecast(None)
+        self.remove_class("-details")
+        self.add_class("-trial")
+        hint = "Each has its own forecast. Select one, and press Enter to open it."
+        self.query_one(BandPanel).show(Band(Tone.PLAIN, f"○ {len(trial.groups)} TREATMENTS", hint))
+        headings, *rows = text.list_group_rows(trial)
+        table = self.query_one("#groups", Table)
+        table.fill(headings, rows)
+        table.select(table.cursor_row)
+        lines = *trial.caption, *(f"! {warning}" for warning in trial.list_warnings())
+        self.query_one("#trial-lines", PlainText).update("\n".join(lines))
+
+    async def action_back(self) -> None:
+        """Return from a treatment to their list, or else leave the screen."""
+        if self._trial is None or self.has_class("-trial"):
+            await self.run_action("app.leave_page")
+        else:
+            self._opened = None
+            self._show_result(self._trial)
 
     def _track(self, tags: Iterable[int], count: int) -> Iterator[int]:
         """Show the progress of tracking, and end it if a newer state has replaced this one."""
@@ -227,7 +272,7 @@ class ForecastScreen(BaseForecastScreen, Page):
             yield tag_id
 
     def _show_tracked(self, done: int, count: int) -> None:
-        if done and self._summary is None:
+        if done and self._summary is None and self._trial is None:
             self.show_progress(f"{TRACKING_MESSAGE}, {done} of {count}.")
 
     def assume(self, assumptions: Assumptions) -> None:
@@ -241,6 +286,7 @@ class ForecastScreen(BaseForecastScreen, Page):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer photos and matches only in an app that can show them."""
         can_show = action not in ("matches", "open") or self.app.check_action("check", ())
+        can_show = can_show or (action == "open" and self.has_class("-trial"))
         return can_show and super().check_action(action, parameters)
 
     def action_details(self) -> None:
@@ -267,7 +313,11 @@ class ForecastScreen(BaseForecastScreen, Page):
         table.select(table.cursor_row)
 
     async def action_open(self) -> None:
-        """Open the Check screen on the selected cluster or match."""
+        """Open the selected treatment, or the Check screen on the selected cluster or match."""
+        if self._trial is not None and self.has_class("-trial"):
+            self._opened = self._trial.groups[self.query_one("#groups", Table).cursor_row].group
+            self._show_result(self._trial)
+            return
         table = self.query_one("#clusters", Table)
         if self._summary is None or not self.has_class("-details") or not table.row_count:
             return

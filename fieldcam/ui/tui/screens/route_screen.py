@@ -119,7 +119,8 @@ class RouteScreen(Page):
         self._today: BlockDay | None = None
         self._unchecked = 0
         """The number of lists of all visits that need a check."""
-        self._cutoffs_mm_per_day: dict[date, float | None] = {}
+        self._cutoffs_mm_per_day: dict[tuple[date, str], float | None] = {}
+        """By day and treatment."""
         """The block's cutoff by day, as far as it has been computed for the current state."""
 
     def body(self) -> ComposeResult:
@@ -194,9 +195,10 @@ class RouteScreen(Page):
 
         def load(state: WalkState, tag_id: int) -> tuple[LastScan, float | None]:
             scan = load_last_scan(state.season, tag_id, state.day)
-            if scan.day not in cutoffs:
-                cutoffs[scan.day] = estimate_cutoff(state.season, scan.day)
-            return scan, cutoffs[scan.day]
+            key = scan.day, state.season.get_treatment(tag_id)
+            if key not in cutoffs:
+                cutoffs[key] = estimate_cutoff(state.season, *key)
+            return scan, cutoffs[key]
 
         if self.state is not None and self._selected is not None and self.has_class("-wide"):
             task = partial(load, self.state, self._selected)

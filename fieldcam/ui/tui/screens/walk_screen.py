@@ -186,13 +186,14 @@ class WalkScreen(RoutePage, CheckingPage):
         if has_moved and self._retake_question is not None:
             self._retake_question.dismiss(None)
             self._retake_question = None
+        self.drop_other_cutoff(state)
         super().show(state)
         if state.camera is CameraState.LOST:
             self._frame = None  # An old frame must not appear to be live.
         self.redraw()
         if self.view is not None and not (self.view.awaits_views or state.waiting):
             # It tracks the whole block, so it waits for a loop, its analysis and this redraw.
-            self.call_after_refresh(self.request_cutoff, state, state.day)
+            self.call_after_refresh(self.request_cutoff, state, state.day, state.tag_id)
         loaded = self._loaded_for
         is_loaded = loaded and loaded.tag_id == state.tag_id and loaded.season is state.season
         if state.tag_id is not None and not is_loaded and not (self.last and state.shown):

@@ -11,6 +11,7 @@ from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice, format_day
 from fieldcam.report.summary import CropVerdict, ForecastSummary
+from fieldcam.report.trials import TrialSummary
 from fieldcam.ui.tui.text.setup import Subject
 from fieldcam.ui.tui.widgets.basic import Cell
 from fieldcam.ui.views.band import Band, Tone
@@ -18,6 +19,7 @@ from fieldcam.ui.views.band import Band, Tone
 CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")
 MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "sure")
 BAR_CELLS, MAX_TREE_CHARS = 15, 6
+MAX_TREATMENT_CHARS = 12
 TREE_HEADINGS = ("<tree", "set", "likely", "<0%         100%")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
 LOOKS = {
@@ -29,7 +31,7 @@ LOOKS = {
 TILES = ("Crop load", "Target", "Fruit set", "Time to thin")
 
 
-def build_advice_band(summary: ForecastSummary) -> Band:
+def build_advice_band(summary: ForecastSummary, treatment: str = "") -> Band:
     """Return the recommendation, followed by the key that supplies a missing answer."""
     advice = summary.advice
     sentence = advice.reason
@@ -44,7 +46,9 @@ def build_advice_band(summary: ForecastSummary) -> Band:
     elif advice.question is not None or summary.plan is None or not summary.plan.target_fruit:
         sentence += " Press A to answer."
     tone, symbol = LOOKS[advice.verdict]
-    return Band(tone, f"{symbol} {advice.headline}", sentence)
+    return Band(
+        tone, f"{symbol} {advice.headline}", f"{treatment}: {sentence}" if treatment else sentence
+    )
 
 
 def list_figures(summary: ForecastSummary) -> Iterator[tuple[str, str]]:
@@ -82,6 +86,18 @@ def list_tree_rows(summary: ForecastSummary) -> Iterator[tuple[Cell, ...]]:
         bar = f"{' ' * first}{'─' * (at - first)}■{'─' * (last - at)}"
         likely = f"{low:.0f}\N{EN DASH}{high:.0f}"
         yield tree.label[:MAX_TREE_CHARS], f"{tree.set_pct:.0f}%", likely, (bar, "$primary")
+
+
+def list_group_rows(trial: TrialSummary) -> Iterator[tuple[str, ...]]:
+    """Yield the headings, and then each treatment's cells, short enough for 80 columns."""
+    _, trees, fruit_set, interval, *difference, _, advice = trial.headings
+    yield "<treatment", trees, fruit_set, interval, *difference, "crop", f"<{advice}"
+    for row in trial.groups:
+        _, *figures, advice = trial.format_row(row)
+        name = row.group.treatment or "(none)"
+        if len(name) > MAX_TREATMENT_CHARS:  # The end often has the rate.
+            name = f"{name[:5]}…{name[6 - MAX_TREATMENT_CHARS :]}"
+        yield name, *figures, advice.replace("RECOMMENDATION", "ADVICE")
 
 
 def list_visit_rows(summary: ForecastSummary) -> Iterator[tuple[str, ...]]:
@@ -139,7 +155,7 @@ def list_cluster_rows(summary: ForecastSummary) -> Iterator[tuple[str, ...]]:
     for cluster in summary.clusters:
         counts = cluster.counts
         numbers = counts.initial, counts.persist, counts.abscise, counts.not_seen
-        yield str(cluster.tag_id), cluster.tree or "", *map(str, numbers)
+        yield str(cluster.number), cluster.tree or "", *map(str, numbers)
 
 
 def format_match_row(match: UncertainMatch) -> tuple[str, ...]:

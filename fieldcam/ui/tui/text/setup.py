@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from enum import StrEnum
 from statistics import mean
+from textwrap import shorten
 
 from fieldcam._util.text import format_count
 from fieldcam.storage.journal.events import VisitRedated
@@ -22,6 +23,7 @@ class Subject(StrEnum):
     FACTS = "Orchard, variety, season"
     TAGS = "Tag size, mm"
     TREES = "Sampled trees"
+    TREATMENTS = "Treatments"
     BLOOM = "Bloom clusters per tree"
     TARGET = "Target apples per tree"
     TRUNK = "Trunk girth"
@@ -50,6 +52,7 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
         Subject.FACTS: UNKNOWN if state.block is None else format_block_details(state.block),
         Subject.TAGS: tag_size,
         Subject.TREES: str(len(state.trees)) if state.trees else UNKNOWN,
+        Subject.TREATMENTS: _format_treatments(state),
         Subject.BLOOM: _format_bloom(state),
         Subject.TARGET: _format_number(state.get_setting(Setting.TARGET_FRUIT_PER_TREE)),
         Subject.TRUNK: _format_trunk(state),
@@ -58,6 +61,8 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
         Subject.VISITS: _format_visits(state),
         Subject.ROUTE: _format_route(state),
     }
+    if not any(tree.treatment or tree.replicate for tree in state.trees):
+        del values[Subject.TREATMENTS]
     return tuple(
         Line(subject, value, _is_enabled(state, subject)) for subject, value in values.items()
     )
@@ -82,14 +87,29 @@ def format_visit(visit: Visit) -> str:
 
 
 def format_spray(spray: SprayRecord) -> str:
-    """Format a spray's date, product and rate."""
-    return f"{spray.sprayed_on}  {spray.product}  {spray.rate}".rstrip()
+    """Format a spray's date, product and rate, and any treatments that it is limited to."""
+    text = f"{spray.sprayed_on}  {spray.product}  {spray.rate}".rstrip()
+    return f"{text}  on {', '.join(spray.treatments)}" if spray.treatments else text
+
+
+def format_treatment(tree: TreeInfo) -> str:
+    """Format a tree's label, treatment and replicate as columns."""
+    replicate = tree.replicate and f"replicate {tree.replicate}"
+    return f"{tree.label:18.17}{tree.treatment or 'no treatment':24.23}{replicate}".rstrip()
+
+
+def _format_treatments(state: SetupState) -> str:
+    if not state.treatments:
+        return "none"
+    return f"{len(state.treatments)}: {shorten(', '.join(state.treatments), 44, placeholder=' …')}"
 
 
 def format_tree_rows(state: SetupState) -> list[str]:
     """Format the bloom count and trunk girth of all trees together, and then of each tree."""
-    common = map(state.get_setting, (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM))
-    rows = [TreeInfo("All trees", *common), *state.trees]
+    bloom, girth_mm = map(
+        state.get_setting, (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM)
+    )
+    rows = [TreeInfo("All trees", bloom, girth_mm), *state.trees]
     return [
         f"{row.label:20.19}{_format_number(row.bloom_clusters):18}{_format_girth(row.girth_mm)}"
         for row in rows
