@@ -44,6 +44,7 @@ nav:
       - how-to/film-a-row.md
       - how-to/use-calipers.md
       - how-to/compare-with-calipers.md
+      - how-to/run-a-thinning-trial.md
       - how-to/sync.md
       - how-to/back-up-and-recover.md
       - how-to/run-an-office.md
