@@ -31,6 +31,7 @@ from fieldcam.workflows.evaluation.forecasts import (
     BlockForecasts,
     ComparedForecast,
     VisitPair,
+    check_one_treatment,
     choose_visits,
     compare_forecasts,
     compare_with_growth,
@@ -193,6 +194,7 @@ def compare_scans(
     try:
         if visits is None:
             raise InputError("They need two visits with both methods.")
+        check_one_treatment(scans)
         forecast = compare_forecasts(block, scans, visits)
     except InputError as error:
         text = f"The forecasts are not compared. {error.message}"
@@ -268,7 +270,8 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     if comparison.visits is not None:
         partial = {scan.tag_id for scan in scans if not scan.is_complete}
         whole_clusters = observed.restrict_to({tag_id for tag_id, _ in stated} - partial)
-        with suppress(InputError):  # The other comparison has warned of too few rates.
+        with suppress(InputError):  # The other comparison has warned of the cause.
+            check_one_treatment(scans)
             whole_block = compare_with_growth(
                 season, whole_clusters, assumptions, comparison.visits
             )

@@ -66,6 +66,12 @@ class BlockForecasts:
         return self.growth / self.calipers - 1
 
 
+def check_one_treatment(scans: Sequence[TrialScan]) -> None:
+    """Raise InputError if one forecast of some scans would pool treatments."""
+    if len({scan.treatment for scan in scans}) > 1:
+        raise InputError("Treatments are never pooled, so give the sizes of one at a time.")
+
+
 def choose_visits(block: str, scans: Sequence[TrialScan]) -> VisitPair | None:
     """Return the two visits that a forecast would use, or None if there is only one."""
     record = _build_caliper_record(block, scans)

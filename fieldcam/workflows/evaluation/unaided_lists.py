@@ -34,6 +34,7 @@ class TrialScan:
     corrections: int = 0
     """The number of the operator's corrections that were left out."""
     views: Sequence[View] = ()
+    treatment: str = ""
 
     @property
     def is_measured(self) -> bool:
@@ -112,6 +113,7 @@ def load_trial_scans(
                 sightings,
                 corrections=_count_corrections(season, scan),
                 views=unaided.views,
+                treatment=season.get_treatment(tag_id),
             )
         )
     return trial_scans

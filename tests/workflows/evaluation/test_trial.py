@@ -13,6 +13,7 @@ from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.storage.formats.output import Json
+from fieldcam.storage.journal.events import TagAssigned, TreeListed, TreeTreated
 from fieldcam.types import Floats
 from fieldcam.workflows.evaluation.comparison import compare_block, sum_counts
 
@@ -204,6 +205,27 @@ def test_empty_scan_is_a_failure_unless_the_cluster_is_bare(
     assert [result["counts"][key] for key in ("clusters", "failed", "missed")] == [24, 1, 5]
     expected = pytest.approx({"set_pct": 100 * 20 / 55, "persisting": 20}, abs=0.01)
     assert result["forecast"]["camera"] == result["forecast"]["calipers"] == expected
+
+
+def test_forecasts_are_compared_for_one_treatment_at_a_time(trial: Trial) -> None:
+    trial.scan(0, 4)
+    block = trial.walk.season.block.id
+    for tag in TAGS:
+        treatment = "NAA" if tag > 10 else "Control"
+        tree = f"tree {tag}"
+        trial.walk.store.append(
+            TreeListed(block, tree),
+            TagAssigned(block, tag, tree),
+            TreeTreated(block, tree, treatment),
+        )
+
+    both = trial.evaluate(trial.list_rows(0, 4))
+    assert both["forecast"]["camera"] is both["whole_block"] is None
+    assert both["sizes"]["pairs"] == 120
+    assert "never pooled" in both["warnings"]["no_forecast"]
+
+    control = trial.evaluate(trial.list_rows(0, 4, tags=range(1, 11)))
+    assert control["forecast"]["calipers"]["persisting"] == 20
 
 
 def test_struck_rows_still_count_against_the_camera(trial: Trial) -> None:
