@@ -17,9 +17,9 @@ from export.evaluate.pass_scores import PassedCluster
 from fieldcam.tracking.editing import EditableList
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Detection, DetectionRef, Presence
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
+from fieldcam.types.stored_lists import Outline
 
 Measure = Callable[[str, PointPx | SpanPx], Detection | None]
 """Measures at a point or span of the view with an ID, and returns None if that fails."""

@@ -30,10 +30,10 @@ from fieldcam.tracking.listing import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import AnalysisResult, DataKind, Detection, EntryId, StereoPair
-from fieldcam.types.checked_lists import UNTOUCHED
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
+from fieldcam.types.stored_lists import UNTOUCHED
 from fieldcam.vision.model_registry import find_models
 from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.headless import walk_to_end

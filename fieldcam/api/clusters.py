@@ -39,7 +39,6 @@ from fieldcam.types import (
     Reason,
     Status,
 )
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, NextStep
 from fieldcam.types.results import (
     TYPICAL_DIAMETER_MM,
@@ -49,6 +48,7 @@ from fieldcam.types.results import (
     get_center_px,
     make_unsized,
 )
+from fieldcam.types.stored_lists import Outline
 from fieldcam.vision.model_registry import find_models
 
 if TYPE_CHECKING:

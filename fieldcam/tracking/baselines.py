@@ -28,8 +28,8 @@ from fieldcam.tracking.tracks import (
     locate_refs,
 )
 from fieldcam.types import Detection, DetectionRef, Presence
-from fieldcam.types.checked_lists import Review, StoredList, StoredRow
 from fieldcam.types.fruitlet_lists import ScanOutcome
+from fieldcam.types.stored_lists import Review, StoredList, StoredRow
 
 GATE_MM = 10.0
 ICP_RADII_MM = (30.0, 3.0)

@@ -18,7 +18,8 @@ from fieldcam.tracking.reconstruction import locate_rows
 from fieldcam.tracking.tracker import complete_scans
 from fieldcam.tracking.tracks import FIRST_OUTLINE_ID, ScanInput, View, find_refs, locate_refs
 from fieldcam.types import DetectionRef, Presence
-from fieldcam.types.checked_lists import (
+from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList, ListedFruitlet
+from fieldcam.types.stored_lists import (
     Author,
     Confirmation,
     Link,
@@ -27,7 +28,6 @@ from fieldcam.types.checked_lists import (
     StoredList,
     StoredRow,
 )
-from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, FruitletList, ListedFruitlet
 
 
 @dataclasses.dataclass(frozen=True, slots=True, eq=False)

@@ -13,7 +13,6 @@ from fieldcam.tracking.reconstruction import Landmark, Reconstruction
 from fieldcam.tracking.tracks import F64, ScanInput, View, locate_refs
 from fieldcam.types import DetectionRef, Ellipse, EntryId, Presence, TagPose
 from fieldcam.types.aiming import measure_angle_deg
-from fieldcam.types.checked_lists import Guidance, Ring, StoredRow
 from fieldcam.types.fruitlet_lists import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
@@ -24,6 +23,7 @@ from fieldcam.types.fruitlet_lists import (
     NextStep,
 )
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
+from fieldcam.types.stored_lists import Guidance, Ring, StoredRow
 
 SEPARATE_DEG = 15.0
 """Views that are closer together hide the same fruitlets."""

@@ -33,9 +33,9 @@ from fieldcam.tracking.tracks import (
     locate_refs,
 )
 from fieldcam.types import Answer, Presence, Sighting, SizeSource
-from fieldcam.types.checked_lists import Author, Link, StoredRow
 from fieldcam.types.fruitlet_lists import Disagreement
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
+from fieldcam.types.stored_lists import Author, Link, StoredRow
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from fieldcam.growth.rates import judge_growth
 from fieldcam.tracking.tracks import Track
 from fieldcam.types import Presence, SizeSource
-from fieldcam.types.checked_lists import UNTOUCHED, Author, Guidance, StoredList, StoredRow
 from fieldcam.types.fruitlet_lists import (
     FIRST_VISIT_VIEWS,
     FruitletList,
@@ -21,6 +20,7 @@ from fieldcam.types.fruitlet_lists import (
     NextStep,
     ScanOutcome,
 )
+from fieldcam.types.stored_lists import UNTOUCHED, Author, Guidance, StoredList, StoredRow
 
 StoredLists = Mapping[date, StoredList]
 """The list of each of a cluster's scans, in date order."""

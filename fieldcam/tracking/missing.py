@@ -13,7 +13,7 @@ import numpy as np
 from fieldcam.tracking.reconstruction import MIN_SEPARATION, Reconstruction
 from fieldcam.tracking.tracks import F64
 from fieldcam.tracking.visibility import estimate_miss_probability, measure_visible_fraction
-from fieldcam.types.checked_lists import Place
+from fieldcam.types.stored_lists import Place
 
 POSITION_SAMPLES = 96
 MIN_MISS_PROBABILITY = 0.01

@@ -11,8 +11,8 @@ from fieldcam.tracking.proposal import Proposal
 from fieldcam.tracking.reconstruction import Reconstruction
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import Answer, Presence, SizeSource
-from fieldcam.types.checked_lists import Review
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
+from fieldcam.types.stored_lists import Review
 
 INLIERS_PER_OUTLIER = 4
 """This many views that agree outweigh one that shows the tag beside other fruit."""

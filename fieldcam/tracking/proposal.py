@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from fieldcam.tracking.listing import collect_tracks
 from fieldcam.tracking.tracks import ScanInput, Track, find_refs
 from fieldcam.types import Presence
-from fieldcam.types.checked_lists import Link, Pixels, StoredRow
 from fieldcam.types.fruitlet_lists import Disagreement
+from fieldcam.types.stored_lists import Link, Pixels, StoredRow
 
 GUESS_CONFIDENCE = 0.5
 """The confidence of a match by size rank or by an equal number, which makes it uncertain."""

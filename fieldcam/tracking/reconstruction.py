@@ -29,9 +29,9 @@ from fieldcam.tracking.tracks import (
 )
 from fieldcam.tracking.visibility import estimate_miss_probability
 from fieldcam.types import Detection, DetectionRef, Flag, Sighting, TagPose
-from fieldcam.types.checked_lists import Author, StoredRow
 from fieldcam.types.pass_results import OutlineRef, PassFruit
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
+from fieldcam.types.stored_lists import Author, StoredRow
 
 MIN_SEPARATION = 0.8
 """The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""

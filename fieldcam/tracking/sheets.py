@@ -8,8 +8,8 @@ from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.proposal import GUESS_CONFIDENCE, Proposal
 from fieldcam.tracking.tracks import SheetEntry, Track
 from fieldcam.types import Answer, Presence, Sighting, SizeSource
-from fieldcam.types.checked_lists import Author, Link, StoredRow
 from fieldcam.types.fruitlet_lists import Disagreement
+from fieldcam.types.stored_lists import Author, Link, StoredRow
 
 
 def add_sheet(proposal: Proposal) -> None:

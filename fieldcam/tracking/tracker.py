@@ -25,8 +25,8 @@ from fieldcam.tracking.reconstruction import Reconstruction
 from fieldcam.tracking.sheets import add_sheet
 from fieldcam.tracking.tracks import Association, ScanInput, SizeRule
 from fieldcam.types import DetectionRef, Presence
-from fieldcam.types.checked_lists import UNTOUCHED, StoredList, compute_digest
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
+from fieldcam.types.stored_lists import UNTOUCHED, StoredList, compute_digest
 
 CLEAR_MATCH_PROBABILITY = 0.999
 """A scan settles an ambiguous first visit if the two show one cluster with this probability."""

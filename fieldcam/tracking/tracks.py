@@ -28,7 +28,10 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.checked_lists import (
+from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
+from fieldcam.types.pass_results import FittedView
+from fieldcam.types.results import find_detection
+from fieldcam.types.stored_lists import (
     UNTOUCHED,
     Confirmation,
     Outline,
@@ -37,9 +40,6 @@ from fieldcam.types.checked_lists import (
     StoredList,
     StoredRow,
 )
-from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
-from fieldcam.types.pass_results import FittedView
-from fieldcam.types.results import find_detection
 from fieldcam.types.warps import PixelWarp
 
 F64 = npt.NDArray[np.float64]

@@ -24,7 +24,7 @@ from fieldcam.season.queries.export import list_accepted_captures, load_reviewed
 from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.journal.events import ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
-from fieldcam.types.checked_lists import StoredRow
+from fieldcam.types.stored_lists import StoredRow
 from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration

@@ -20,7 +20,7 @@ from export.evaluate.paper.scores import (
 )
 from fieldcam.tracking.tracks import Association, Track
 from fieldcam.types import BlockRecord, Presence, Sighting
-from fieldcam.types.checked_lists import StoredRow
+from fieldcam.types.stored_lists import StoredRow
 
 NAN = float("nan")
 GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]})

@@ -9,8 +9,8 @@ from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Flag, Presence, ScanState
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.stored_lists import Outline
 from support.factories.results import made_fruitlet
 from support.outcomes import read_counted
 from support.requests import CONFIRM, Request, do, get_tag, keep_hidden, on_list

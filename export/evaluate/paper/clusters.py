@@ -7,7 +7,7 @@ from datetime import date
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import ScanInput, combine_views
 from fieldcam.types import BlockRecord, Detection, DetectionRef, FruitletRecord, Presence, Sighting
-from fieldcam.types.checked_lists import UNTOUCHED
+from fieldcam.types.stored_lists import UNTOUCHED
 from fieldcam.workflows.evaluation.calipers import get_sightings
 from fieldcam.workflows.evaluation.pairing import pair_sizes
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan

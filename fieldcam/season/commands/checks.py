@@ -17,8 +17,8 @@ from fieldcam.season.commands.scan_progress import check_unlocked
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import DetectionRef, cluster_name
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.stored_lists import Outline
 
 if TYPE_CHECKING:
     from fieldcam.tracking.editing import EditableList

@@ -22,7 +22,7 @@ from fieldcam.storage.journal.entries import Statement
 from fieldcam.storage.journal.season import Capture, Scan, group_by_pass
 from fieldcam.tracking.tracks import View
 from fieldcam.types import EntryId
-from fieldcam.types.checked_lists import UNTOUCHED, StoredList
+from fieldcam.types.stored_lists import UNTOUCHED, StoredList
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -26,8 +26,8 @@ from fieldcam.storage.journal.events import (
 )
 from fieldcam.storage.journal.old_formats.decoding import OLD_KINDS, convert_events
 from fieldcam.types import EntryId
-from fieldcam.types.checked_lists import Id
 from fieldcam.types.serialization import dump_json, unpack_array
+from fieldcam.types.stored_lists import Id
 
 EventT = TypeVar("EventT", bound=Event, covariant=True)
 

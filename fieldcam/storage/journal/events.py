@@ -23,9 +23,9 @@ from msgspec import Meta
 from fieldcam._util.text import format_count, is_valid_name
 from fieldcam.types import Answer, Detection, Exposure, PixelFormat, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
-from fieldcam.types.checked_lists import Id, Millimeters, Number, Pixels, StoredList
 from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_detection
+from fieldcam.types.stored_lists import Id, Millimeters, Number, Pixels, StoredList
 from fieldcam.types.warps import PixelWarp
 
 YEARS = range(1900, 3000)

@@ -29,8 +29,8 @@ from fieldcam.storage.journal.season import (
 from fieldcam.tracking.listing import list_visits, select_known
 from fieldcam.tracking.tracks import ScanInput, SheetEntry, View, find_refs, locate_refs
 from fieldcam.types import EntryId
-from fieldcam.types.checked_lists import Pixels, StoredList, compute_digest
 from fieldcam.types.fruitlet_lists import Disagreement, FruitletList, ScanOutcome
+from fieldcam.types.stored_lists import Pixels, StoredList, compute_digest
 
 Views = Mapping[EntryId, View]
 """The loaded `list_needed_captures` by ID, without unreadable ones."""

@@ -35,8 +35,8 @@ from fieldcam.types import (
     is_pause,
 )
 from fieldcam.types.blocks import GROUP_SEPARATOR
-from fieldcam.types.checked_lists import UNTOUCHED, Confirmation, StoredList
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
+from fieldcam.types.stored_lists import UNTOUCHED, Confirmation, StoredList
 from fieldcam.types.warps import PixelWarp
 
 _EventT = TypeVar("_EventT", bound=Event)

@@ -37,10 +37,10 @@ from fieldcam.types import (
     Stop,
     WalkRoute,
 )
-from fieldcam.types.checked_lists import UNTOUCHED, Pixels, compute_digest
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.types.images import PassFrame, SavedPass
 from fieldcam.types.pass_results import FittedView
+from fieldcam.types.stored_lists import UNTOUCHED, Pixels, compute_digest
 
 CACHED_CLUSTERS = 1000
 

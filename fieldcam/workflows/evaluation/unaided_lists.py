@@ -14,8 +14,8 @@ from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import BlockRecord, Presence, Sighting
-from fieldcam.types.checked_lists import UNTOUCHED
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
+from fieldcam.types.stored_lists import UNTOUCHED
 from fieldcam.workflows.evaluation.calipers import get_sightings
 
 

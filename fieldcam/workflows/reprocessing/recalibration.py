@@ -41,8 +41,8 @@ from fieldcam.types import (
     ReasonCode,
     SavedCapture,
 )
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx, find_detection
+from fieldcam.types.stored_lists import Outline
 from fieldcam.types.warps import PixelWarp
 from fieldcam.vision.calibration.formats.readers import load_camera
 from fieldcam.vision.calibration.formats.sources import read_serials

@@ -10,8 +10,8 @@ from fieldcam.season.commands.questions import Question
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx
+from fieldcam.types.stored_lists import Outline
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 
 

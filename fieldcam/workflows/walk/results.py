@@ -24,10 +24,10 @@ from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, Season, group_by_analysis
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
+from fieldcam.types.stored_lists import Outline
 from fieldcam.vision.providers import FallbackWarnings
 from fieldcam.worker.protocol import Analyze
 from fieldcam.worker.submission import (

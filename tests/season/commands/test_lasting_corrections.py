@@ -18,7 +18,7 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.undo import undo_in_cluster
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Detection, Flag, Reason, ReasonCode, Status, Verdict
-from fieldcam.types.checked_lists import Outline
+from fieldcam.types.stored_lists import Outline
 
 MISSED = 5
 

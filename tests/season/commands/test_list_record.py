@@ -22,8 +22,8 @@ from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.tables import mark_tables_stale, update_tables
 from fieldcam.tracking import linking
-from fieldcam.types.checked_lists import Author, Outline
 from fieldcam.types.fruitlet_lists import Disagreement
+from fieldcam.types.stored_lists import Author, Outline
 from fieldcam.ui.views.check.view import Control
 
 pytestmark = pytest.mark.integration

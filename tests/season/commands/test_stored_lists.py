@@ -35,8 +35,8 @@ from fieldcam.season.queries.checks import list_unchecked
 from fieldcam.season.queries.forecast import build_record, check_lists, load_clusters
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.types import DetectionRef, Flag, Presence
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import FruitletList
+from fieldcam.types.stored_lists import Outline
 from fieldcam.ui.views.check.view import Control
 
 

@@ -20,7 +20,7 @@ from fieldcam.storage.journal.entries import (
     decode_entry,
     encode_entry,
 )
-from fieldcam.types.checked_lists import Outline, StoredList, StoredRow
+from fieldcam.types.stored_lists import Outline, StoredList, StoredRow
 
 HEADER = Header(device="a", seq=1, logical_time=1, moment=Moment(START, "boot", 0))
 ID = "a" * 32

@@ -45,7 +45,7 @@ from fieldcam.season.queries.forecast import load_clusters
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting
 from fieldcam.types.blocks import PlannedStop
-from fieldcam.types.checked_lists import Outline
+from fieldcam.types.stored_lists import Outline
 from fieldcam.workflows.walk.setup import WalkSetup
 
 EXAMPLES = int(os.environ.get("MERGE_EXAMPLES", "10"))

@@ -27,8 +27,8 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.checked_lists import Pixels
 from fieldcam.types.results import SpurVote
+from fieldcam.types.stored_lists import Pixels
 
 F64 = npt.NDArray[np.float64]
 CAMERA = Calibration(1440, 1080, 1717.0, 720.0, 540.0, 60.0)

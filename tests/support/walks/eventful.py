@@ -5,7 +5,7 @@ from datetime import date
 from fieldcam.storage.journal import events as e
 from fieldcam.types import Answer, EntryId, Flag, Presence, ReasonCode, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
-from fieldcam.types.checked_lists import (
+from fieldcam.types.stored_lists import (
     Author,
     Confirmation,
     Link,

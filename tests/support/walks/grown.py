@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fieldcam.storage.journal.events import Kept, ListStored
 from fieldcam.types import TagPose
-from fieldcam.types.checked_lists import Author, Confirmation, Link, StoredList, StoredRow
+from fieldcam.types.stored_lists import Author, Confirmation, Link, StoredList, StoredRow
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded, to_pixel
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store

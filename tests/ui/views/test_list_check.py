@@ -43,9 +43,9 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
+from fieldcam.types.stored_lists import Outline
 from fieldcam.ui.views.check.view import Control
 from fieldcam.workflows.walk.messages import Measured
 

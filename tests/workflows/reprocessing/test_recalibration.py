@@ -40,9 +40,9 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.results import PointPx, SpanPx, find_detection, get_center_px
 from fieldcam.types.serialization import dump_json
+from fieldcam.types.stored_lists import Outline
 from fieldcam.vision.calibration.rectification import load_calibrated_camera
 from fieldcam.vision.model_registry import find_models
 from fieldcam.worker.batch import Pool

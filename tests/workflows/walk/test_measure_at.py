@@ -22,7 +22,7 @@ from fieldcam.season.queries.export import load_reviewed_capture
 from fieldcam.storage.formats.coco import _annotations
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Detection, EntryId, Flag
-from fieldcam.types.checked_lists import Outline
+from fieldcam.types.stored_lists import Outline
 from fieldcam.workflows.walk.messages import Done, Measured
 
 SPOT = (130.0, 140.0)

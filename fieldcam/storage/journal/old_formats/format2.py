@@ -13,7 +13,8 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import CaptureEvent, Event, Exclusion, UndoScope
 from fieldcam.storage.journal.old_formats import format3
 from fieldcam.types import Action, Answer, Detection, EntryId
-from fieldcam.types.checked_lists import (
+from fieldcam.types.serialization import check_detection
+from fieldcam.types.stored_lists import (
     Confirmation,
     Id,
     Number,
@@ -22,7 +23,6 @@ from fieldcam.types.checked_lists import (
     StoredList,
     StoredRow,
 )
-from fieldcam.types.serialization import check_detection
 from fieldcam.types.warps import PixelWarp
 
 _REPLACING_EVENTS = events.PassRecorded, events.CalipersFinished, events.Counted

@@ -14,7 +14,7 @@ from msgspec.structs import asdict, replace
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.events import Event, UndoScope
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.checked_lists import (
+from fieldcam.types.stored_lists import (
     Author,
     Confirmation,
     Id,

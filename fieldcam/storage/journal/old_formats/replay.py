@@ -17,7 +17,8 @@ from fieldcam.storage.journal.old_formats import format2, format3
 from fieldcam.storage.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import ScanInput, View, find_refs
 from fieldcam.types import Answer, EntryId, Presence, SizeSource, Status
-from fieldcam.types.checked_lists import (
+from fieldcam.types.fruitlet_lists import ListedFruitlet
+from fieldcam.types.stored_lists import (
     Author,
     Confirmation,
     Link,
@@ -25,7 +26,6 @@ from fieldcam.types.checked_lists import (
     PixelRef,
     Pixels,
 )
-from fieldcam.types.fruitlet_lists import ListedFruitlet
 
 if TYPE_CHECKING:
     from fieldcam.tracking.editing import EditableList

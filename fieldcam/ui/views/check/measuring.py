@@ -6,9 +6,9 @@ from functools import partial
 from fieldcam.season.commands import checks
 from fieldcam.season.commands.checks import Pick
 from fieldcam.types import Ellipse
-from fieldcam.types.checked_lists import Outline
 from fieldcam.types.fruitlet_lists import ListedFruitlet
 from fieldcam.types.results import PointPx, SpanPx, make_unsized
+from fieldcam.types.stored_lists import Outline
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.check.browser import PhotoBrowser
 from fieldcam.ui.views.check.view import Action, CheckView, Control, SendCommand
