@@ -371,7 +371,12 @@ def unread_lines(summary: TableSummary) -> Iterator[str]:
     marks = (f"{quote(k.text)} as {MARK_MEANINGS[k.meaning]} ({k.cells})" for k in summary.marks)
     if summary.marks:
         yield f"Marks: {_list_some(list(marks), 4)}"
-    yield from _limit_lines([f"Unread {_format_part(omission)}" for omission in summary.unread])
+    yield from name_unread(summary)
+
+
+def name_unread(summary: TableSummary) -> Sequence[str]:
+    """Return at most ten lines on what is unread."""
+    return _limit_lines([f"Unread {_format_part(omission)}" for omission in summary.unread])
 
 
 def _format_part(part: LeftOut) -> str:

@@ -10,7 +10,7 @@ from fieldcam._util.text import format_interval, format_optional, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.differences import Difference, TreeSets, compute_difference
 from fieldcam.growth.visits import is_same_visit
-from fieldcam.report.growth_text import format_percent
+from fieldcam.report.growth_text import format_percent, name_unread
 from fieldcam.report.summary import ForecastSummary
 from fieldcam.types.blocks import GROUP_SEPARATOR, Group
 
@@ -105,8 +105,9 @@ class TrialSummary:
         return self._merge(format_reason)
 
     def list_warnings(self) -> list[str]:
-        """Return the warnings that the reasons do not state."""
-        return self._merge(lambda k: (w.brief for w in k.warnings if not w.is_in_reason))
+        """Return the warnings that the reasons do not state, and a file's unread parts."""
+        warnings = self._merge(lambda k: (w.brief for w in k.warnings if not w.is_in_reason))
+        return warnings + self._merge(lambda k: name_unread(k.table) if k.table else ())
 
     def list_assumptions(self) -> list[str]:
         """Return the assumptions about the data, and the notes on reading it."""

@@ -128,6 +128,11 @@ def test_bad_options_are_explained(
     assert message in err
 
 
+def test_the_rows_name_what_was_not_read(capsys: Capture, tmp_path: Path) -> None:
+    table = write_rows(tmp_path / "t.csv", [row | {"dose": "ab"[row["rep"] % 2]} for row in ROWS])
+    assert "Unread column dose" in succeed(capsys, "forecast", table)
+
+
 def make_messy(rows):
     """Name the kings, leave most losses blank, skip a tree, and forget one size."""
     messy = []
