@@ -321,6 +321,8 @@ class TableImported(BlockEvent, frozen=True):
     """As in `TableCells`."""
     has_blanks: bool = True
     """False if the table gave each fruitlet's state, so that a missing one says nothing."""
+    variety: Line = ""
+    """As in `CaliperTable`."""
 
 
 class TagAssigned(BlockEvent, frozen=True):

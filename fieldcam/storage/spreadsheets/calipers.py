@@ -126,6 +126,8 @@ class CaliperTable:
     """The parts that were given a role, but that the file lacks."""
     cells: tuple[FruitOnDay, ...] = ()
     """The size cells of a file."""
+    variety: str = ""
+    """The variety or block that the file names for these rows, if it does."""
 
     @property
     def record(self) -> BlockRecord:
@@ -218,9 +220,8 @@ def read_groups(
         _leave_out_other_rows(tables, selected, own)
         rows = [_drop_rows(table, partial(is_stray_row, table)) for table in selected]
         try:
-            read[named] = _read_group(
-                name, named, rows, own, dates, given, assumptions, by_tag, notes
-            )
+            table = _read_group(name, named, rows, own, dates, given, assumptions, by_tag, notes)
+            read[named] = replace(table, variety=group.block)
         except InputError as error:
             read[named] = error
     errors = [error for error in read.values() if isinstance(error, InputError)]

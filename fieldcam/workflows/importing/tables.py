@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from itertools import count
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import TreeSettings
 from fieldcam.season.commands.blocks import check_season, describe_tree
@@ -89,11 +89,9 @@ def import_table(
     tables_of: dict[str, list[CaliperTable]] = {}
     for group, table in groups.items():
         _check_storable(file, table)
-        is_only = len({other.block for other in groups}) == 1
-        name = block if is_only else GROUP_SEPARATOR.join((block, group.block))
         trees = table.observed.trees or {"": Tree(treatment=group.treatment)}
         observed = replace(table.observed, trees=trees)
-        tables_of.setdefault(name, []).append(replace(table, observed=observed))
+        tables_of.setdefault(table.variety, []).append(replace(table, observed=observed))
 
     def write(name: str, tables: Sequence[CaliperTable]) -> TableImport:
         block_id = store.ensure_block(events.BlockCreated(name))
@@ -110,9 +108,48 @@ def import_table(
         return result
 
     def write_all() -> list[TableImport]:
-        return [write(name, tables) for name, tables in tables_of.items()]
+        family = _load_family(store, block)
+        names = {k: _name_block(block, k, len(tables_of) == 1, family) for k in tables_of}
+        results = []
+        written = set(map(_fold, names.values()))
+        for name, season in family.items():
+            if name not in written and _list_imports(season, file):
+                change = "all its sizes, which the table now lacks or gives to another variety"
+                results.append(TableImport(season.block.label, changes=[change]))
+                if not replaces:
+                    raise _make_change_error(file, results[-1])
+                _undo_imports(store, season, file)
+        return [*results, *(write(names[variety], k) for variety, k in tables_of.items())]
 
     return store.transact(write_all)
+
+
+def _load_family(store: Store, block: str) -> dict[str, Season]:
+    """Load a block and those of its varieties, by their folded names."""
+    own = _fold(block)
+    named = ((_fold(other.name), other.id) for other in store.load_catalog().blocks)
+    return {
+        name: store.load_season(key)
+        for name, key in named
+        if name == own or name.startswith(own + GROUP_SEPARATOR)
+    }
+
+
+def _name_block(block: str, variety: str, is_only: bool, family: Mapping[str, Season]) -> str:
+    """Return the block for one of a table's varieties, which never shares it with another."""
+    stored = {
+        name: {_fold(head.variety) for _, head in _list_heads(season)} - {""}
+        for name, season in family.items()
+    }
+    own = stored.get(_fold(block), set())
+    is_first = is_only and not (variety and any(stored.values()))
+    if is_first or _fold(variety) in (*own, _fold(block)):
+        return block
+    return GROUP_SEPARATOR.join((block, variety or "no variety"))
+
+
+def _fold(name: str) -> str:
+    return normalize_name(name).casefold()
 
 
 def withdraw_table(store: Store, file: str, block: str | None) -> list[str]:
@@ -136,9 +173,13 @@ def withdraw_table(store: Store, file: str, block: str | None) -> list[str]:
     return names
 
 
-def _list_imports(season: Season, file: str) -> list[EntryId]:
+def _list_heads(season: Season) -> list[tuple[EntryId, events.TableImported]]:
     firsts = ((entry.id, entry.events[0]) for entry in season.entries if entry.events)
-    return [key for key, k in firsts if isinstance(k, events.TableImported) and k.file == file]
+    return [(key, first) for key, first in firsts if isinstance(first, events.TableImported)]
+
+
+def _list_imports(season: Season, file: str) -> list[EntryId]:
+    return [key for key, head in _list_heads(season) if head.file == file]
 
 
 def _undo_imports(store: Store, season: Season, file: str) -> bool:
@@ -233,7 +274,9 @@ class _Planner:
     def _add_table(self, file: str, table: CaliperTable) -> None:
         record = table.observed
         cells = record.table
-        head = events.TableImported(self._block, file, cells.is_numbered, bool(cells.clusters))
+        head = events.TableImported(
+            self._block, file, cells.is_numbered, bool(cells.clusters), table.variety
+        )
         clusters_of: dict[str, dict[int, _Sheets]] = {}
         for tag_id, sheets in _collect_sheets(table).items():
             clusters = clusters_of.setdefault(record.tree_of.get(tag_id, ""), {})

@@ -204,6 +204,50 @@ def test_import_adds_what_is_new_shows_changes_and_is_taken_back(
     assert run(capsys, *command, "--withdraw")[0] == ExitCode.BAD_INPUT
 
 
+def list_stored_groups(capsys: Capture, data: Path):
+    return {
+        k["name"]: (len(k["trees"]), k["to"])
+        for k in forecast(capsys, "--all", "--data", data)["groups"]
+    }
+
+
+def make_variety(name: str, days=DAYS):
+    return [
+        {"variety": name} | row
+        for row in simulate_rows(len(name), {"NAA": 0.3, "BA": 0.4}, 2, days=days)
+    ]
+
+
+@pytest.mark.parametrize("is_same_file", [False, True])
+def test_a_later_variety_gets_its_own_block(
+    capsys: Capture, tmp_path: Path, data: Path, is_same_file: bool
+) -> None:
+    options = "--block", "Trial", "--data", data
+    gala, honeycrisp = make_variety("Gala"), make_variety("Honeycrisp")
+    early = [row for row in gala if row["date"] != DAYS[-1]]
+    succeed(capsys, "import", write_rows(tmp_path / "a.csv", early), *options)
+    files = {"a.csv": gala + honeycrisp} if is_same_file else {"b.csv": honeycrisp, "a.csv": gala}
+    for name, rows in files.items():
+        succeed(capsys, "import", write_rows(tmp_path / name, rows), *options)
+    names = "Trial / NAA", "Trial / BA", "Trial / Honeycrisp / NAA", "Trial / Honeycrisp / BA"
+    assert list_stored_groups(capsys, data) == dict.fromkeys(names, (2, DAYS[-1]))
+
+
+def test_a_table_that_gains_its_varieties_leaves_no_copy(
+    capsys: Capture, tmp_path: Path, data: Path
+) -> None:
+    rows = make_variety("Gala")
+    table = write_rows(tmp_path / "a.csv", [row | {"variety": ""} for row in rows])
+    command = "import", table, "--block", "Trial", "--data", data
+    succeed(capsys, *command)
+    write_rows(table, rows := rows + make_variety("Honeycrisp"))
+    code, _, err = run(capsys, *command)
+    assert code == ExitCode.BAD_INPUT and "--replace" in err
+    succeed(capsys, *command, "--replace")
+    sizes = sum(row["diameter_mm"] != "fallen" for row in rows)
+    assert query(data, "SELECT count(diameter_mm) FROM fruitlets") == [(sizes,)]
+
+
 def test_a_spray_and_a_correction_reach_only_their_treatment(
     capsys: Capture, table: Path, data: Path
 ) -> None:
