@@ -31,7 +31,7 @@ MAX_GROUPS = 200
 """More groups than this come from a column that names something smaller than a tree."""
 _GROUP_COLUMN = re.compile(
     r"(?:(?:apple|orchard|spray|thinning)_)?"
-    r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|thinner|group"
+    r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatments?|trt|tmt|treat|thinner|group"
     r"|orchard|farm|site|field|plot)\.?(?:_?(?:name|id|code))?"
 )
 _PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|page|visit|week|day|date|measurement)\W*\d+", re.I)
@@ -204,9 +204,38 @@ def _is_group_column(table: HeadedTable, name: str, wanted: str | None) -> bool:
 def _row_groups(table: HeadedTable, sheet_group: Labels, wanted: str | None) -> Iterator[Labels]:
     """Yield the group of each row; an empty cell repeats the one above, as in merged cells."""
     values = {name: _UNNAMED for name in table.columns if _is_group_column(table, name, wanted)}
+    untreated = {
+        name: _find_untreated(table, name) for name in values if is_treatment_heading(name)
+    }
+    if doubled := untreated.keys() & table.duplicates:
+        raise InputError(
+            f"{table.name} has two columns named {min(doubled)}.",
+            "Join them in one, with names such as `NAA 10 ppm`.",
+        )
     for row in table.rows:
+        values |= {name: _UNNAMED for name, starts in untreated.items() if row.number in starts}
         values |= {name: text for name in values if (text := normalize_name(row.cells[name]))}
         yield (*sheet_group, *(item for item in values.items() if item[1] != _UNNAMED))
+
+
+def _find_untreated(table: HeadedTable, column: str) -> set[int]:
+    """Return the rows that begin a tree whose treatment was left empty, and not merged.
+
+    Whoever types a treatment on each of its rows does not mean it by the next tree's empty cells.
+    """
+    places = [name for name in map(table.column, (ROW, TREE, REPLICATE)) if name]
+    cluster = table.column(CLUSTER) or ""
+    starts = set()
+    for (before, above), (first, second) in zip(
+        pairwise(table.rows), pairwise(table.rows[2:]), strict=False
+    ):
+        is_typed = before.cells[column] == above.cells[column] != ""
+        is_empty = not (first.cells[column] or second.cells[column])
+        is_new_tree = any(first.cells[name] not in ("", above.cells[name]) for name in places)
+        has_cluster = any(map(str.isdigit, first.cells.get(cluster, "")))  # Unlike a total.
+        if is_typed and is_empty and is_new_tree and has_cluster:
+            starts.add(first.number)
+    return starts
 
 
 def _sheet_groups(tables: Sequence[HeadedTable]) -> list[Labels]:

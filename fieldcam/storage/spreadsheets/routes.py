@@ -70,6 +70,8 @@ def read_route(path: Path) -> PlannedRoute:
     labels, trees, notes = name_trees(refs, read_settings(table, find_setting_columns(table)))
     if not any(ref.row for ref in refs):
         _check_trees_contiguous([replace(ref, tree=k) for ref, k in zip(refs, labels, strict=True)])
+    if len({bool(tree.treatment) for tree in trees.values()}) > 1:
+        notes.append("A treatment repeats only within a tree, so type it for each tree.")
     tags = _parse_tags(table, rows)
     stops = tuple(PlannedStop(label, tag) for label, tag in zip(labels, tags, strict=True))
     return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, *notes))), trees)

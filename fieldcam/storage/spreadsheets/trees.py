@@ -23,11 +23,12 @@ from fieldcam.storage.spreadsheets.headers import (
 )
 from fieldcam.storage.spreadsheets.sheets import normalize_label, quote
 from fieldcam.types import Setting, Tree
+from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.trunks import parse_girth_mm
 
 MAX_REPLICATES = 12
 _TREATMENT = re.compile(
-    r"(?:(?:spray|thinning)_)?(?:treatment|trt|tmt|treat|thinner)\.?(?:_?(?:name|id|code))?"
+    r"(?:(?:spray|thinning)_)?(?:treatments?|trt|tmt|treat|thinner)\.?(?:_?(?:name|id|code))?"
 )
 _SMALL_LABEL = re.compile(r"(?:(?:block|blk|rep|b|r) ?)?(?:0?\d|1\d|[a-z]|[ivx]{2,4})", re.I)
 _SETTINGS = {
@@ -82,6 +83,7 @@ def find_readable_settings(table: HeadedTable) -> dict[str, Setting]:
         )
         if first is not None and table.column((*TREE, *REPLICATE)):
             with suppress(InputError):
+                _check_not_rating(table, name)
                 _parse_setting(table, first, name, setting)
                 readable[name] = setting
     return readable
@@ -92,11 +94,27 @@ def read_settings(table: HeadedTable, columns: Mapping[str, Setting]) -> RowSett
     settings: dict[str, dict[Setting, float]] = {}
     for name, setting in columns.items():
         table.check_unique(name)
+        _check_not_rating(table, name)
         for row in table.rows:
             if row.cells[name].lower() not in UNKNOWN_WORDS:
                 value = _parse_setting(table, row, name, setting)
                 settings.setdefault(row.location, {})[setting] = value
     return settings
+
+
+def _check_not_rating(table: HeadedTable, column: str) -> None:
+    """Raise InputError if a plain `bloom` column has only numbers as small as a rating's."""
+    if column != "bloom":
+        return
+    values = []
+    for text in {row.cells[column] for row in table.rows}:
+        with suppress(InputError):
+            values.append(parse_decimal(text))
+    if values and max(values) < SETTING_RANGES[Setting.BLOOM_CLUSTERS_PER_TREE].low:
+        raise InputError(
+            f"In {table.name}, no bloom is above {max(values):g}, so it may be a rating.",
+            "Name the column `bloom count` or `bloom rating`.",
+        )
 
 
 def _parse_setting(table: HeadedTable, row: TableRow, column: str, setting: Setting) -> float:

@@ -82,3 +82,50 @@ def test_date_of_bloom_is_not_a_bloom_count(tmp_path: Path) -> None:
     rows = [row | {"bloom": "2026-05-01"} for row in simulate_rows(1, {"NAA": 0.3}, clusters=2)]
     trees = read_calipers(write_rows(tmp_path / "trial.csv", rows)).observed.trees
     assert [tree.settings for tree in trees.values()] == [{}] * 5
+
+
+@pytest.mark.parametrize(("heading", "is_count"), [("bloom", False), ("bloom count", True)])
+def test_bloom_rating_is_not_a_bloom_count(tmp_path: Path, heading: str, is_count: bool) -> None:
+    ratings = {1: 3, 2: 5, 3: 3, 4: 4, 5: 2}
+    rows = simulate_rows(1, {"NAA": 0.3}, clusters=2)
+    rows = [row | {"bloom": ratings[row["rep"]]} for row in rows]
+    path = write_rows(tmp_path / "trial.csv", rows)
+    path.write_text(path.read_text().replace("bloom", heading, 1))
+    table = read_calipers(path)
+    assert table.observed.trees["4"].settings == ({BLOOM: 4} if is_count else {})
+    assert bool(table.summary.unread) != is_count
+
+
+def test_route_refuses_a_bloom_rating(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="may be a rating"):
+        read(tmp_path, "tree,tag,bloom", "1,0,3", "2,1,5")
+
+
+def count_trees(tmp_path: Path, rows):
+    groups = read_groups(write_rows(tmp_path / "trial.csv", rows))
+    return {group.name: len(table.observed.trees) for group, table in groups.items()}
+
+
+def test_trees_without_a_treatment_do_not_join_the_one_above(tmp_path: Path) -> None:
+    rows = simulate_rows(1, {"NAA": 0.3, "": 0.5}, clusters=2)
+    assert count_trees(tmp_path, rows) == {"NAA": 5, "(blank)": 5}
+
+
+def test_merged_or_forgotten_treatment_is_the_one_above(tmp_path: Path) -> None:
+    rows = simulate_rows(1, {"NAA": 0.3, "BA": 0.5}, clusters=2)
+    second_tree = next(index for index, row in enumerate(rows) if row["rep"] == 2)
+    first_ba = next(index for index, row in enumerate(rows) if row["treatment"] == "BA")
+    for index in 3, 4, second_tree, *range(first_ba + 1, len(rows)):
+        rows[index]["treatment"] = ""
+    assert count_trees(tmp_path, rows) == {"NAA": 5, "BA": 5}
+
+
+def test_second_treatment_column_is_not_dropped(tmp_path: Path) -> None:
+    rows = [row | {"ppm": row["rep"] % 2} for row in simulate_rows(1, {"NAA": 0.3}, clusters=2)]
+    with pytest.raises(InputError, match="treatment"):
+        read_groups(write_rows(tmp_path / "t.csv", rows), roles={"column ppm": "treatment"})
+
+
+def test_heading_may_be_plural(tmp_path: Path) -> None:
+    rows = [{"Treatments": row.pop("treatment")} | row for row in simulate_rows(1, clusters=2)]
+    assert count_trees(tmp_path, rows) == {"Control": 5, "6-BA": 5, "NAA": 5}
