@@ -7,8 +7,8 @@ Each message starts with the number of its invariant:
 3. A good loop around a cluster that is to do measures it.
 4. Repaired lists hold the true fruitlets, the crop load is that of the lists, and advice is right.
 5. The screen's state, the SQL tables and the forecast agree, and so do the crews.
-6. Walking on, a restart, a sync, an unusable photo, a withdrawn pass and a caliper sheet beside
-   photos change no list.
+6. Walking on, a restart, a sync, an unusable photo, a withdrawn pass or table, a treatment and a
+   caliper sheet beside photos change no list.
 7. A confirmation changes no member and no count, and adds no fall that its button did not name.
    An answer about two visits drops only one of them, and a stray touch can be taken back.
 8. Neither a new analysis nor the check of another visit changes a stored list's members.

@@ -31,6 +31,7 @@ from seasons.orchard import (
     TrackerError,
 )
 from seasons.stick import Stick
+from seasons.thinning_trial import run_trial
 from seasons.upgrade import Upgrade
 
 
@@ -130,6 +131,12 @@ def _run(
     for crew in crews:
         with crew.laptop.opened() as store:
             assert read_table(store) == table, f"5: {crew.laptop.path.name} differs from the office"
+
+    def sync() -> None:
+        _sync(crews, stick)
+        stick.ingest(office, laptops)
+
+    run_trial(orchard, laptops, office, sync, folder)
     hard_scans = sum(orchard.is_hard(tag_id) for tag_id, _ in {*table, *orchard.expected})
     errors = {error: len(scans) for error, scans in orchard.errors.items()}
     return SeasonResult(has_advice, hard_scans, errors)
