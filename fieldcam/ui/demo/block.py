@@ -88,7 +88,9 @@ def create_block(store: Store) -> EntryId:
 def open_visit(store: Store, block: EntryId, day: date) -> EntryId:
     """Create a visit on which the sample clusters are already measured, as if with calipers."""
     visit = store.ensure_visit(block, day)
-    store.append(*_iter_sample_events(visit, day))
+    # An earlier run's block has the same tags, and nobody is there to say which block this is.
+    confirmed = events.BlockConfirmed(visit, RecordedVisit(day).tag_ids[0])
+    store.append(confirmed, *_iter_sample_events(visit, day))
     return visit
 
 
