@@ -7,7 +7,7 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from fieldcam.camera.discovery import CameraFinder
-from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.navigation import claim_tag
 from fieldcam.season.queries.calibration import LatestCalibration
 from fieldcam.storage.journal.events import BlockCreated, TagAssigned
 from fieldcam.storage.store.store import open_store
@@ -35,7 +35,7 @@ def scan_cluster(data: Path, name: str, days_ago: int) -> None:
         )
         visit = store.ensure_visit(block, date.today() - timedelta(days_ago))
         with closing(config.start_walk(store, visit, events.put)) as live:
-            do(go_to, TAG_ID).send(live)
+            do(claim_tag, TAG_ID).send(live)  # Each test block has this tag.
             SHOOT.send(live)
             while not isinstance(event := events.get(timeout=PATIENCE_S), VerdictReady):
                 if isinstance(event, CameraFailed | AnalysisFailed):

@@ -53,7 +53,8 @@ def test_order_of_true_checks_changes_no_rate(ann: Crew, bob: Crew, order: Seque
         ann.sync(bob)
         check = crew.check(day)
         tap(check, BESIDE[0])
-        check.choose_cluster(next(row.number for row in check.listed.fruitlets if row.is_added))
+        if len(check.listed.fruitlets) > len(BESIDE):  # Unless a later check called it wrong.
+            check.choose_cluster(next(k.number for k in check.listed.fruitlets if k.is_added))
         while check.listed.is_link_in_doubt:
             check.press(Control.EARLIER)
         check.press(Control.CONFIRM)

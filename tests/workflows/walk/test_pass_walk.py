@@ -25,7 +25,7 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.journal.events import BlockCreated, Moved
+from fieldcam.storage.journal.events import BlockCreated, ListProposed, Moved
 from fieldcam.types import Action, ScanState
 from fieldcam.types.fruitlet_lists import MAX_TURN_DEG, NextStep
 from fieldcam.ui.views.walk import WalkView
@@ -290,7 +290,7 @@ def check_command(walk: SteppedWalk, name: str, row: int, other: int) -> None:
     before, entries = read_all(walk), case.before.season.entries
     message = send_confirmed(walk, request)
     new = (each for each in case.visit.now.season.entries if each not in entries)
-    has_written = any(not isinstance(each.events[0], Moved) for each in new)
+    has_written = any(not isinstance(each.events[0], Moved | ListProposed) for each in new)
     if message is None:
         assert not has_written
     else:
