@@ -9,8 +9,8 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam import types
+from fieldcam.formats.images import read_pair
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.storage.formats.images import read_pair
 from fieldcam.tracking.listing import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, ScanInput, View, build_block_record

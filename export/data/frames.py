@@ -12,7 +12,7 @@ import msgspec
 import numpy as np
 
 from fieldcam.errors import RemoteError
-from fieldcam.storage.formats.images import write_png
+from fieldcam.formats.images import write_png
 from fieldcam.types import Calibration
 
 FRAME_CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)

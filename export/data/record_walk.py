@@ -21,7 +21,7 @@ from fieldcam import __version__
 from fieldcam._util.atomic import make_temp_path, write_durably
 from fieldcam._util.command_line import Count, parse_count, parse_with
 from fieldcam.errors import InputError
-from fieldcam.storage.formats.images import encode_png
+from fieldcam.formats.images import encode_png
 from fieldcam.ui.demo.truth import TrueFruitlet, TruePass, TrueWalk
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
-from fieldcam.storage.formats.images import read_pair
+from fieldcam.formats.images import read_pair
 from fieldcam.types import Calibration, StereoPair
 from fieldcam.vision.calibration.formats.readers import load_rectified
 

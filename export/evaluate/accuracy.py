@@ -15,7 +15,7 @@ from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
 from fieldcam._util.command_line import PositiveCount
 from fieldcam.errors import InputError
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.segmentation import Segmenter

@@ -24,8 +24,8 @@ from export.data.frames import (
 from export.evaluate.photos import add_noise
 from fieldcam._util.command_line import Count, Switch
 from fieldcam.errors import InputError
+from fieldcam.formats.images import read_image, write_png
 from fieldcam.report.overlay import draw_overlay
-from fieldcam.storage.formats.images import read_image, write_png
 from fieldcam.types import AnalysisResult, Detection, ImageU8, Status, StereoPair
 from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline

@@ -12,7 +12,7 @@ from PIL import Image
 
 from export.evaluate.common import load_pipeline
 from fieldcam.camera.recording import PREVIEW_STEP
-from fieldcam.storage.formats.video import VideoReader
+from fieldcam.formats.video import VideoReader
 from fieldcam.tracking.editing import EditableList
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import TAG_SIZE_MM, DetectionRef, Expectation, StereoPair

@@ -13,7 +13,7 @@ import msgspec
 import numpy as np
 
 from fieldcam.errors import InputError
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.types import (
     Calibration,
     Detection,

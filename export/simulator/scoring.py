@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from fieldcam.storage.formats.output import round_optional
+from fieldcam.formats.output import round_optional
 from fieldcam.types import AnalysisResult, Detection, Status
 
 if TYPE_CHECKING:

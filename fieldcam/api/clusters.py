@@ -350,7 +350,7 @@ class Scan:
 
     def to_dict(self) -> Record:
         """Return the cluster's entry in the document that `fieldcam scan --json` prints."""
-        from fieldcam.storage.formats.output import round_optional
+        from fieldcam.formats.output import round_optional
 
         fruitlets = [
             {
@@ -376,8 +376,8 @@ class Scan:
         The fullest view is above, and every row in its own best view is below. Returns
         None for any other scan, and for one without a view.
         """
+        from fieldcam.formats.images import decode_stored
         from fieldcam.report.overlay import Banner, draw_close_ups, draw_overlay
-        from fieldcam.storage.formats.images import decode_stored
 
         if self._filmed is None or self._filmed.photo is None:
             return None

@@ -26,9 +26,9 @@ from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.types import Group, Setting
 
 if TYPE_CHECKING:
+    from fieldcam.formats.spreadsheets.calipers import CaliperTable
     from fieldcam.report.summary import ForecastSummary
     from fieldcam.report.trials import TrialSummary
-    from fieldcam.storage.spreadsheets.calipers import CaliperTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -372,7 +372,7 @@ def read_calipers(
         >>> list(calipers.to_records()[0])
         ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
     """
-    from fieldcam.storage.spreadsheets import calipers
+    from fieldcam.formats.spreadsheets import calipers
 
     groups = calipers.read_groups(
         check_path("path", path),

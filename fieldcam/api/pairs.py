@@ -123,8 +123,8 @@ class SizeResult:
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
+        from fieldcam.formats.output import round_optional
         from fieldcam.report.documents.result import result_document
-        from fieldcam.storage.formats.output import round_optional
 
         document = to_plain(result_document(self._trusted_analysis, self.points_px, self.spans_px))
         unreliable_mm = self.unreliable_diameters_mm
@@ -156,7 +156,7 @@ class SizeResult:
 
     def _repr_html_(self) -> str:
         """Return the annotated image as an HTML element for display in Jupyter."""
-        from fieldcam.storage.formats.images import encode_png
+        from fieldcam.formats.images import encode_png
 
         png = b64encode(encode_png(self.overlay())).decode()
         return f'<img alt="{escape(repr(self))}" width="720" src="data:image/png;base64,{png}">'
@@ -315,7 +315,7 @@ def _load_pair(
     left: StrPath | ImageU8, right: StrPath | ImageU8 | None, calibration: Path, rectify: bool
 ) -> tuple[StereoPair, Calibration]:
     """Return the rectified pair and its camera. Without `right`, `left` holds both sides."""
-    from fieldcam.storage.formats.images import check_matches_calibration, find_damaged_sides
+    from fieldcam.formats.images import check_matches_calibration, find_damaged_sides
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
     sides = {"left": _load_image("left", left)}
@@ -346,7 +346,7 @@ def _load_pair(
 
 def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
     """Return an image's path and RGB pixels. For an array, the path is `name`."""
-    from fieldcam.storage.formats.images import read_image, to_8_bits
+    from fieldcam.formats.images import read_image, to_8_bits
     from fieldcam.types.images import as_rgb
 
     if not isinstance(source, np.ndarray):

@@ -12,7 +12,7 @@ import numpy as np
 from fieldcam._util.atomic import write_durably
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import StorageError
-from fieldcam.storage.formats.capture_folders import VIEW_FILE, CaptureFile, recording_day
+from fieldcam.formats.capture_folders import VIEW_FILE, CaptureFile, recording_day
 from fieldcam.types import ImageU8, RawPair, ReasonCode, StereoPair
 
 SATURATED = 255
@@ -60,7 +60,7 @@ def grab_pairs(
         DeviceError: If the camera fails.
         StorageError: If a pair cannot be written.
     """
-    from fieldcam.storage.formats.images import decode_capture
+    from fieldcam.formats.images import decode_capture
     from fieldcam.vision.calibration.rectification import demosaic_pair
 
     for _ in range(count):
@@ -101,7 +101,7 @@ def _check_pairing(pair: StereoPair) -> ReasonCode | None:
 
 def _write_pair(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int) -> CaptureFile:
     """Write a pair in color, because a raw file would not record its Bayer pattern."""
-    from fieldcam.storage.formats.images import encode_png
+    from fieldcam.formats.images import encode_png
 
     day = recording_day(taken_at.astimezone())
     names = (VIEW_FILE.fullmatch(path.stem) for path in (folder / day.isoformat()).glob("*"))

@@ -20,7 +20,7 @@ from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySid
 from fieldcam.types.videos import VideoInfo
 
 if TYPE_CHECKING:
-    from fieldcam.storage.formats.video import VideoReader
+    from fieldcam.formats.video import VideoReader
 
 PREVIEW_STEP = 2
 TIMEOUT_S = 60.0
@@ -191,7 +191,7 @@ _readers: list[VideoReader] = []
 def _open(path: Path) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
     system.reuse_large_buffers()
-    from fieldcam.storage.formats.video import VideoReader
+    from fieldcam.formats.video import VideoReader
 
     _readers[:] = [VideoReader(path)]
     return _readers[0].info

@@ -7,8 +7,8 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
+from fieldcam.formats.output import Json, round_all, round_optional
 from fieldcam.report.plots import CALIPERS, CAMERA, GOOD, render_png
-from fieldcam.storage.formats.output import Json, round_all, round_optional
 from fieldcam.types.accuracy import (
     MIN_MEASUREMENTS,
     TOLERANCE_PCT,

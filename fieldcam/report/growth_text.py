@@ -7,6 +7,9 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from fieldcam._util.text import format_count, format_interval, format_sd
+from fieldcam.formats.spreadsheets.ledger import LeftOut, Omission
+from fieldcam.formats.spreadsheets.sheets import quote
+from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.growth import odd_clusters
 from fieldcam.growth.assumptions import Assumption, Question
 from fieldcam.growth.counts import DIFFERENCE_SE, MAX_FALSE, MAX_MISSED, CountCheck
@@ -40,9 +43,6 @@ from fieldcam.report.growth_warnings import (
     format_flag,
     format_warning,
 )
-from fieldcam.storage.spreadsheets.ledger import LeftOut, Omission
-from fieldcam.storage.spreadsheets.sheets import quote
-from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types import Presence
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 

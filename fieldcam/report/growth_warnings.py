@@ -9,13 +9,13 @@ from dataclasses import dataclass
 from datetime import date
 
 from fieldcam._util.text import format_count
+from fieldcam.formats.spreadsheets.typos import format_typo
 from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, FlaggedSize, GrowthFlag
 from fieldcam.growth.sample_size import CLUSTERS_PER_TREE, Enlargement
 from fieldcam.growth.typos import Typo
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
-from fieldcam.storage.spreadsheets.typos import format_typo
 
 MAX_LISTED = 6
 """A summary cuts off a longer list of tags or dates."""

@@ -15,6 +15,7 @@ from enum import StrEnum
 from statistics import mean
 from typing import TYPE_CHECKING
 
+from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
@@ -36,7 +37,6 @@ from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report import growth_text
 from fieldcam.report.growth_warnings import format_choice, format_warning
-from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types import SizeSource, SprayRecord
 
 if TYPE_CHECKING:  # The module loads SciPy, which the app must not do at startup.

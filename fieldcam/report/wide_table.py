@@ -1,16 +1,16 @@
-"""The CSV of `fieldcam export wide`, which `fieldcam.storage.spreadsheets` reads back."""
+"""The CSV of `fieldcam export wide`, which `fieldcam.formats.spreadsheets` reads back."""
 
 from collections.abc import Callable, Iterator
 from datetime import date
 from functools import partial
 from math import floor
 
+from fieldcam.formats.output import format_csv
+from fieldcam.formats.spreadsheets.instruments import MEASURED_BY
+from fieldcam.formats.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, INSTRUMENT, STATE
 from fieldcam.growth.rates import find_flagged_sizes, is_uncertain_match
 from fieldcam.growth.visits import group_visits
 from fieldcam.report.growth_warnings import format_flag
-from fieldcam.storage.formats.output import format_csv
-from fieldcam.storage.spreadsheets.instruments import MEASURED_BY
-from fieldcam.storage.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, INSTRUMENT, STATE
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 Cell = Callable[[FruitletRecord], str]

@@ -13,7 +13,7 @@ import numpy as np
 
 from fieldcam._util.cores import count_opencv_threads, count_threads
 from fieldcam.errors import CalibrationError, InputError
-from fieldcam.storage.formats.images import decode_stored, find_damaged_sides
+from fieldcam.formats.images import decode_stored, find_damaged_sides
 from fieldcam.storage.store.captures import CaptureContent, load_raw, read_capture
 from fieldcam.types import (
     AnalysisResult,
@@ -166,7 +166,7 @@ class CaptureAnalyzer:
 
     def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> PassResult:
         # A walk needs neither SciPy nor FFmpeg, which take as long to load as the networks.
-        from fieldcam.storage.formats.loops import decode_loop
+        from fieldcam.formats.loops import decode_loop
         from fieldcam.vision.monocular.analysis import analyze_pass
 
         read = content.get_pass_file

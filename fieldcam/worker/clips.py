@@ -18,9 +18,9 @@ import numpy as np
 
 from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.errors import VideoError
-from fieldcam.storage.formats.images import read_image
-from fieldcam.storage.formats.loops import LoopEncoder
-from fieldcam.storage.formats.video import Burst, VideoReader
+from fieldcam.formats.images import read_image
+from fieldcam.formats.loops import LoopEncoder
+from fieldcam.formats.video import Burst, VideoReader
 from fieldcam.storage.store.folder import Objects
 from fieldcam.types import PixelFormat
 from fieldcam.types.aiming import PreviewResult

@@ -7,8 +7,8 @@ from fieldcam._util.atomic import write_durably
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.errors import CaptureTimeoutError, FlashError, IncompleteFrameError
-from fieldcam.storage.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
-from fieldcam.storage.formats.images import decode_capture, encode_png, measure_sharpness
+from fieldcam.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
+from fieldcam.formats.images import decode_capture, encode_png, measure_sharpness
 from fieldcam.types import ImageU8
 from fieldcam.vision.calibration.boards import Board
 from fieldcam.vision.calibration.coverage import BoardGuide, Cell, is_still

@@ -21,7 +21,7 @@ from support.walks.grown import grown_field
 
 import fieldcam
 from fieldcam.api import clusters, data_folders, forecasts, pairs
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.vision.pipeline import Pipeline
 
 ROOT = Path(__file__).parents[2]

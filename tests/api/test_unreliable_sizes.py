@@ -11,7 +11,7 @@ from support.factories.evidence import make_fruitlet
 from support.factories.results import make_analysis_result
 
 import fieldcam
-from fieldcam.storage.formats.images import write_png
+from fieldcam.formats.images import write_png
 from fieldcam.types import Flag, Reason, ReasonCode, Status, Verdict
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from fieldcam.vision.self_test import SAMPLE_CAMERA, load_sample_pair

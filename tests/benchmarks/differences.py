@@ -13,10 +13,10 @@ from statistics import fmean
 
 from support.thinning_trials import DAYS, simulate_rows
 
+from fieldcam.formats.spreadsheets.record import assemble_record
 from fieldcam.growth.differences import compute_difference
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.trees import compute_tree_forecasts
-from fieldcam.storage.spreadsheets.record import assemble_record
 from fieldcam.types import Presence, Sighting
 
 

@@ -18,10 +18,10 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SHARP_MM
 from export.train import adapt
 from export.train.segmentation_trainer import Schedule
+from fieldcam.formats.images import write_png
 from fieldcam.season.commands.checks import open_list
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
-from fieldcam.storage.formats.images import write_png
 from fieldcam.storage.journal.events import ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types.stored_lists import StoredRow

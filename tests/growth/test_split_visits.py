@@ -12,13 +12,13 @@ from support.factories.blocks import Measuring, day_date, measured_block
 from support.factories.messy_blocks import format_table
 
 from export.simulator.plan import BlockPlan
+from fieldcam.formats.spreadsheets.calipers import read_calipers
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import group_visits
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.storage.spreadsheets.calipers import read_calipers
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource, SprayRecord
 
 DAYS, TREES, PER_TREE = (3, 7, 11), 5, 14

@@ -10,9 +10,9 @@ from support.thinning_trials import DAYS, simulate_rows, write_rows
 from support.walks.stored import select
 
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.calipers import read_groups
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal.events import TreeTreated
-from fieldcam.storage.spreadsheets.calipers import read_groups
 from fieldcam.storage.store.store import Store
 from fieldcam.workflows.importing.tables import import_table, withdraw_table
 from seasons.checks import read_table

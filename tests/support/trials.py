@@ -7,8 +7,8 @@ from pathlib import Path
 
 import numpy as np
 
+from fieldcam.formats.output import Json
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.storage.formats.output import Json
 from fieldcam.workflows.evaluation.calipers import read_caliper_table
 from fieldcam.workflows.evaluation.comparison import compare_block
 from fieldcam.workflows.evaluation.documents import comparison_document

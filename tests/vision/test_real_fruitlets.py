@@ -21,7 +21,7 @@ from export.evaluate.frames import (
     measure_held_out,
 )
 from fieldcam.errors import InputError, RemoteError
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.types import ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline

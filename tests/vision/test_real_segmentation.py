@@ -7,7 +7,7 @@ import cv2
 import pytest
 
 from export.evaluate.boxes import score_boxes, total, yolo_boxes
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.ui.cli.common import load_verified_models, open_segmenter
 
 pytestmark = pytest.mark.integration

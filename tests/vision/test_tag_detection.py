@@ -13,7 +13,7 @@ import numpy.typing as npt
 import pytest
 from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.types import Calibration, ImageU8, Region, TagPose
 from fieldcam.vision.tags import TagHint, choose_tag, detect_tags, refit_corners
 
@@ -225,7 +225,7 @@ def test_pyapriltags_reads_the_same_tags(real: Path) -> None:
     script = """
 import json, pathlib, sys
 sys.modules["pupil_apriltags"] = None
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.vision.tags import detect_tags
 for path in sys.argv[1:]:
     print(json.dumps(sorted(tag.center_px for tag in detect_tags(read_image(pathlib.Path(path))))))

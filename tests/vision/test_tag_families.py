@@ -12,7 +12,7 @@ import pytest
 from pyapriltags import apriltags
 from support.synthetic_tags import draw_tag
 
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.types import ImageU8
 from fieldcam.vision.calibration.boards import MARKER_FAMILIES
 from fieldcam.vision.tags import IGNORED_FAMILIES, OTHER_APRILTAG_FAMILIES, detect_other_family

@@ -15,7 +15,7 @@ import numpy as np
 from export.data.frames import FRAME_CAMERA, Frame
 from export.data.segmentation.crops import Window
 from export.data.segmentation.dataset import Source, compute_fingerprint
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.types import BoolMask, Floats, ImageU8, Region
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
 from fieldcam.vision.calibration.rectification import as_gray

@@ -9,6 +9,7 @@ from export.evaluate.paper.pairs import explain_unmatched_days, explain_withheld
 from export.evaluate.paper.scores import Evaluation, Timing, score_results, summarize_times
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
@@ -16,7 +17,6 @@ from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings import WarningCode, warn_of
 from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.storage.journal.season import Season
-from fieldcam.storage.spreadsheets.calipers import CaliperTable
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import Association
 from fieldcam.types import BlockRecord, is_pause

@@ -11,7 +11,7 @@ from export.evaluate.paper.pairs import (
 )
 from export.evaluate.paper.scores import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
 from export.evaluate.paper.sizes import SizeErrors
-from fieldcam.storage.formats.output import Json, format_csv, round_all, round_optional
+from fieldcam.formats.output import Json, format_csv, round_all, round_optional
 from fieldcam.workflows.evaluation.documents import flatten_figures
 
 SCHEMA_VERSION = 2

@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 
 from fieldcam.errors import ImageReadError
-from fieldcam.storage.formats.images_raw import (
+from fieldcam.formats.images_raw import (
     JPEG_MARKER,
     JPEG_SIGNATURE,
     START_OF_SCAN,

@@ -30,10 +30,10 @@ from fieldcam.errors import (
     IncompleteFrameError,
     LatePhotoError,
 )
-from fieldcam.storage.formats.images import measure_sharpness
-from fieldcam.storage.formats.images_raw import encode_raw
-from fieldcam.storage.formats.seams import has_seam
-from fieldcam.storage.formats.yuyv import has_zero_fill, is_shifted
+from fieldcam.formats.images import measure_sharpness
+from fieldcam.formats.images_raw import encode_raw
+from fieldcam.formats.seams import has_seam
+from fieldcam.formats.yuyv import has_zero_fill, is_shifted
 from fieldcam.types import ImageU8, Preview
 
 BUFFERS = 4

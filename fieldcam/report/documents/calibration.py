@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from fieldcam.storage.formats.output import Json, round_all
+from fieldcam.formats.output import Json, round_all
 from fieldcam.vision.calibration.boards import Board
 from fieldcam.vision.calibration.coverage import BoardCoverage
 from fieldcam.vision.calibration.procedure import CalibrationResult, ViewReport

@@ -2,6 +2,8 @@
 
 from dataclasses import asdict, fields
 
+from fieldcam.formats.output import Json, round_optional
+from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import FruitletForecast
 from fieldcam.growth.rates import is_uncertain_match
@@ -16,8 +18,6 @@ from fieldcam.report.summary import (
     Prediction,
 )
 from fieldcam.report.trials import GroupSummary, TrialSummary
-from fieldcam.storage.formats.output import Json, round_optional
-from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types import Group
 
 

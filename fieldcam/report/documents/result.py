@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from msgspec import to_builtins
 
-from fieldcam.storage.formats.output import Json, round_all, round_optional
+from fieldcam.formats.output import Json, round_all, round_optional
 from fieldcam.types import AnalysisResult, Detection, TagPose
 from fieldcam.types.results import PointPx, SpanPx, find_manual_fruitlet
 

@@ -15,7 +15,7 @@ from fieldcam._util import system
 from fieldcam._util.cores import BACKGROUND_NICENESS
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
-from fieldcam.storage.formats.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
+from fieldcam.formats.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
 from fieldcam.types import ImageU8, PixelFormat, Region, SavedCapture
 from fieldcam.types.images import BAYER_CELLS, as_rgb, split_frame
 
@@ -168,6 +168,6 @@ def _decode_in_subprocess(path: Path) -> ImageU8:
 def _decode(path: Path) -> ImageU8:
     """Lower this process's priority and decode an image with OpenCV."""
     system.lower_priority(BACKGROUND_NICENESS)
-    from fieldcam.storage.formats.images import read_image
+    from fieldcam.formats.images import read_image
 
     return read_image(path)

@@ -5,8 +5,8 @@ from contextlib import suppress
 from dataclasses import replace
 
 from fieldcam.errors import CorruptResultError, InputError
+from fieldcam.formats.reviewed import ReviewedCapture
 from fieldcam.season.queries.forecast import forecast_block
-from fieldcam.storage.formats.reviewed import ReviewedCapture
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.tables import (
@@ -139,7 +139,16 @@ def load_reviewed_capture(season: StoredSeason, capture: Capture) -> ReviewedCap
         _list_possible_fruitlets(season, capture, fruitlet_list) - set(numbers.values())
     )
     result = replace(view.result, fruitlets=detections)
-    return ReviewedCapture(capture, result, numbers, without_mask)
+    return ReviewedCapture(
+        capture.id,
+        capture.day,
+        capture.tag_id,
+        capture.taken.view,
+        capture.taken.exposure,
+        result,
+        numbers,
+        without_mask,
+    )
 
 
 def _list_possible_fruitlets(

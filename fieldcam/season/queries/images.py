@@ -4,7 +4,7 @@ The UI process must not import this module, because it loads OpenCV.
 """
 
 from fieldcam.errors import CalibrationError
-from fieldcam.storage.formats.images import decode_stored
+from fieldcam.formats.images import decode_stored
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.seasons import StoredSeason

@@ -21,7 +21,7 @@ def restore_table(season: Season, record: BlockRecord, tags: Set[int]) -> BlockR
     scans = [scan for tag_id in tags for scan in season.get_cluster(tag_id).scans.values()]
     if not (tables := [scan.imported for scan in scans if scan.imported and scan.has_own_sheet]):
         return record
-    from fieldcam.storage.spreadsheets.record import assemble_record  # Slow to import.
+    from fieldcam.formats.spreadsheets.record import assemble_record  # Slow to import.
 
     names = {tag_id: season.get_cluster(tag_id).fruit_names for tag_id in tags}
     cells = TableCells(is_numbered=all(table.is_numbered for table in tables))

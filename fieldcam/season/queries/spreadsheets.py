@@ -16,16 +16,16 @@ import msgspec
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
 from fieldcam.errors import InputError, StorageError
+from fieldcam.formats.spreadsheets.ledger import is_positional
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import plan_crop, plan_trees
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.season.queries.forecast import write_report
-from fieldcam.storage.spreadsheets.ledger import is_positional
 from fieldcam.types import Setting, SprayRecord
 
 if TYPE_CHECKING:
-    from fieldcam.storage.spreadsheets.calipers import CaliperTable
+    from fieldcam.formats.spreadsheets.calipers import CaliperTable
 
 LIST_NAME = "spreadsheets.json"
 
@@ -122,7 +122,7 @@ def save_spreadsheet(data: Path, sheet: Spreadsheet) -> None:
 
 def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     """Read a spreadsheet's sizes, raising InputError as `read_calipers` does."""
-    from fieldcam.storage.spreadsheets.calipers import (
+    from fieldcam.formats.spreadsheets.calipers import (
         read_calipers,  # The app starts faster without it.
     )
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from fieldcam.errors import CorruptResultError, ImageReadError, InvalidResultError, StorageError
-from fieldcam.storage.formats.images_raw import decode_raw, encode_raw, raw_suffix
+from fieldcam.formats.images_raw import decode_raw, encode_raw, raw_suffix
 from fieldcam.storage.journal.events import StoredFile
 from fieldcam.storage.journal.old_formats.format2_passes import convert_old_pass
 from fieldcam.storage.store.folder import DataFolder, Objects

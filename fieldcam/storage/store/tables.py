@@ -16,7 +16,7 @@ import msgspec
 from sqlite_utils import Database
 
 from fieldcam.errors import CorruptResultError, FieldcamError, StorageError
-from fieldcam.storage.formats.output import round_optional
+from fieldcam.formats.output import round_optional
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Block, Capture, Visit
 from fieldcam.storage.store.seasons import StoredSeason

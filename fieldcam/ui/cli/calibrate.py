@@ -23,7 +23,7 @@ from fieldcam.ui.cli.options import DataFolder, PaperSize, parse_plausible
 from fieldcam.ui.cli.print_tags import PRINT_HINT
 
 if TYPE_CHECKING:
-    from fieldcam.storage.formats.capture_folders import PairFolder
+    from fieldcam.formats.capture_folders import PairFolder
     from fieldcam.vision.calibration.boards import Board
     from fieldcam.vision.calibration.procedure import BoardPair, CalibrationResult
 
@@ -134,9 +134,9 @@ def calibrate_camera(
         views: The number of photos to take.
         print_board: Write the board to this PDF file for printing, without calibrating.
     """
+    from fieldcam.formats.capture_folders import read_pair_folder, read_rig_serials
     from fieldcam.report.coverage_plot import plot_coverage
     from fieldcam.report.documents.calibration import calibration_report
-    from fieldcam.storage.formats.capture_folders import read_pair_folder, read_rig_serials
     from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.vision.calibration.boards import Board, BoardKind
     from fieldcam.vision.calibration.procedure import (
@@ -245,7 +245,7 @@ class _Destination:
 
 def _is_calibration(path: Path) -> bool:
     """Return whether a path is a file, or a folder that has calibration files but no images."""
-    from fieldcam.storage.formats.capture_folders import IMAGE_SUFFIXES
+    from fieldcam.formats.capture_folders import IMAGE_SUFFIXES
     from fieldcam.vision.calibration.formats.tarball import STEMS, SUFFIXES
 
     if path.is_file():
@@ -352,7 +352,7 @@ def _check_new(out: Path) -> None:
 
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
     """Load and yield each stereo pair of calibration board images in a scanned folder."""
-    from fieldcam.storage.formats.images import read_views
+    from fieldcam.formats.images import read_views
     from fieldcam.vision.calibration.procedure import BoardPair
 
     for paths in found.pairs:

@@ -20,7 +20,7 @@ from fieldcam.ui.cli.console import emit_either, narrate
 from fieldcam.ui.cli.options import DataFolder, parse_plausible
 
 if TYPE_CHECKING:
-    from fieldcam.storage.formats.capture_folders import PairPaths
+    from fieldcam.formats.capture_folders import PairPaths
 
 FOLDER_NAME = "accuracy"
 """The subfolder of the data folder for the photos and plots of the checks."""
@@ -54,9 +54,9 @@ def check_accuracy(
         plot: The PNG file for the plot.
     """
     from fieldcam._util.atomic import write_target
+    from fieldcam.formats.capture_folders import read_pair_folder
+    from fieldcam.formats.images import check_png_target
     from fieldcam.report.accuracy import accuracy_document, format_accuracy, plot_accuracy
-    from fieldcam.storage.formats.capture_folders import read_pair_folder
-    from fieldcam.storage.formats.images import check_png_target
     from fieldcam.vision.accuracy import compute_accuracy
     from fieldcam.vision.calibration.history import find_current_calibration
 
@@ -104,7 +104,7 @@ def _take_photos(data: Path, name: str) -> Iterator[PairPaths]:
     """Take a photo for each line of input, and yield its files once they are saved."""
     from fieldcam.camera.discovery import open_camera
     from fieldcam.camera.grab import grab_pairs
-    from fieldcam.storage.formats.capture_folders import PairPaths
+    from fieldcam.formats.capture_folders import PairPaths
 
     with open_camera(data) as camera:
         for line in (*camera.notes, INSTRUCTIONS, PROMPT):
@@ -127,7 +127,7 @@ def _measure_photos(
     photos: Iterator[PairPaths], calibration: Path, is_raw: bool | None, data: Path | None
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
-    from fieldcam.storage.formats.images import find_damaged_sides, read_views
+    from fieldcam.formats.images import find_damaged_sides, read_views
     from fieldcam.vision.accuracy import measure_balls
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
     from fieldcam.vision.provider_selection import load_pipeline

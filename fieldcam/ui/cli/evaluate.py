@@ -12,7 +12,7 @@ from fieldcam.ui.cli.console import emit_either, narrate
 from fieldcam.ui.cli.options import DataFolder, Name, answer_to
 
 if TYPE_CHECKING:
-    from fieldcam.storage.spreadsheets.calipers import CaliperTable
+    from fieldcam.formats.spreadsheets.calipers import CaliperTable
     from fieldcam.storage.store.seasons import StoredSeason
     from fieldcam.workflows.evaluation.comparison import CaliperComparison
 

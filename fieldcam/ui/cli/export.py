@@ -16,7 +16,7 @@ from fieldcam.ui.cli.console import narrate, show_progress
 from fieldcam.ui.cli.options import DataFolder, Name
 
 if TYPE_CHECKING:
-    from fieldcam.storage.formats.reviewed import ReviewedCapture
+    from fieldcam.formats.reviewed import ReviewedCapture
     from fieldcam.storage.journal.season import Capture
     from fieldcam.storage.store.seasons import StoredSeason
     from fieldcam.storage.store.tables import Row
@@ -53,8 +53,8 @@ def export_csv(
         captures: Also write a CSV table of all photos.
     """
     from fieldcam._util.atomic import check_new_targets, write_target
+    from fieldcam.formats.output import format_csv_table
     from fieldcam.season.queries import export
-    from fieldcam.storage.formats.output import format_csv_table
 
     targets = [out, annotations, captures]
     check_new_targets((path for path in targets if path is not None), ".csv", CSV_REASON)
@@ -84,8 +84,8 @@ def export_fruitlets(out: Path, /, *, block: AnyBlock = None, data: DataFolder =
         out: The CSV or .xlsx file to write.
     """
     from fieldcam._util.atomic import check_new_target, write_target
+    from fieldcam.formats.output import format_csv_table, format_workbook
     from fieldcam.season.queries.export import FATE_COLUMNS, iter_fate_rows
-    from fieldcam.storage.formats.output import format_csv_table, format_workbook
 
     is_workbook = out.suffix.lower() == ".xlsx"
     check_new_target(out, ".xlsx" if is_workbook else ".csv", f"{CSV_REASON}, or as .xlsx")
@@ -140,7 +140,7 @@ def export_coco(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None
     Args:
         out: The folder to create.
     """
-    from fieldcam.storage.formats.coco import coco_files
+    from fieldcam.formats.coco import coco_files
 
     _write_folder(out, block, data, coco_files)
 
@@ -152,7 +152,7 @@ def export_ply(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None)
     Args:
         out: The folder to create.
     """
-    from fieldcam.storage.formats.ply import ply_files
+    from fieldcam.formats.ply import ply_files
 
     _write_folder(out, block, data, ply_files)
 

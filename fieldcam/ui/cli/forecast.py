@@ -184,7 +184,7 @@ def print_forecast(
 
 def _write_trees(path: Path, comparison: fieldcam.Comparison) -> None:
     from fieldcam._util.atomic import write_target
-    from fieldcam.storage.formats.output import format_csv_table
+    from fieldcam.formats.output import format_csv_table
 
     if not (rows := comparison.to_tree_records()):
         raise InputError("No cluster has a tree.", "Name the trees, or leave out --trees.")

@@ -17,7 +17,7 @@ def store_table(
 ) -> None:
     """Store a table, or only its groups that `block` names, and print what was added."""
     from fieldcam.api.arguments import check_settings
-    from fieldcam.storage.spreadsheets.calipers import check_roles, read_groups
+    from fieldcam.formats.spreadsheets.calipers import check_roles, read_groups
     from fieldcam.storage.store.store import open_store
     from fieldcam.storage.store.tables import update_tables_at_once
     from fieldcam.workflows.importing.tables import import_table

@@ -351,10 +351,10 @@ def import_planned_route(
         replace_trees: Remove trees that are not on the route even if they have a bloom count or
             girth.
     """
+    from fieldcam.formats.spreadsheets.routes import read_route
     from fieldcam.season.commands.blocks import check_season, import_route
     from fieldcam.season.commands.errors import SetupApprovalError
     from fieldcam.storage.journal.events import BlockCreated
-    from fieldcam.storage.spreadsheets.routes import read_route
     from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.storage.store.store import open_store
     from fieldcam.types import DataKind

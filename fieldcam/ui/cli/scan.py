@@ -47,7 +47,7 @@ def scan(
         tag_size_mm: The measured side of the tag's black square (default: 27.95).
         overlay: Draw each cluster's list, with every fruitlet in its best photo.
     """
-    from fieldcam.storage.formats.images import check_png_target
+    from fieldcam.formats.images import check_png_target
 
     if overlay is not None:
         check_png_target(overlay)
@@ -92,7 +92,7 @@ def _format_scan(found: "fieldcam.Scan") -> Iterator[str]:
 
 
 def _write_overlay(path: Path, scans: Sequence["fieldcam.Scan"], footnote: str) -> None:
-    from fieldcam.storage.formats.images import write_png
+    from fieldcam.formats.images import write_png
 
     drawn = (scan.overlay(footnote) for scan in scans[:MAX_OVERLAYS])
     pictures = [image for image in drawn if image is not None]

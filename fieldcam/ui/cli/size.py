@@ -23,7 +23,7 @@ from fieldcam._util.command_line import (
 )
 from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.errors import InputError
-from fieldcam.storage.formats.output import round_all, round_optional
+from fieldcam.formats.output import round_all, round_optional
 from fieldcam.types import (
     AnalysisResult,
     Detection,
@@ -128,7 +128,7 @@ def size(
             Can be repeated.
         overlay: Write a PNG image of the result.
     """
-    from fieldcam.storage.formats.images import check_png_target, write_png
+    from fieldcam.formats.images import check_png_target, write_png
 
     if overlay is not None:
         check_png_target(overlay)
@@ -218,7 +218,7 @@ def list_tags(
         image: A PNG, JPEG, TIFF, PGM or PPM file.
         calibration: A calibration, to compute their range.
     """
-    from fieldcam.storage.formats.images import read_image
+    from fieldcam.formats.images import read_image
     from fieldcam.vision.tags import detect_other_family, detect_tags
 
     pixels = read_image(image)
@@ -256,7 +256,7 @@ def segment(
         image: A PNG, JPEG, TIFF, PGM or PPM file.
         px_per_mm: The image's scale at the fruit. The default is that of the paper's camera.
     """
-    from fieldcam.storage.formats.images import read_image
+    from fieldcam.formats.images import read_image
     from fieldcam.vision.backbone import USUAL_PX_PER_MM
 
     scale = px_per_mm or USUAL_PX_PER_MM
@@ -304,7 +304,7 @@ def compute_disparity(
         out: The .npy file to write: float32, NaN where unknown.
         max_disparity: The search limit in pixels.
     """
-    from fieldcam.storage.formats.images import read_pair
+    from fieldcam.formats.images import read_pair
     from fieldcam.vision.stereo import default_max_disparity, match_whole
 
     pair = StereoPair(*read_pair(left, right))
@@ -338,7 +338,7 @@ def _open_matcher(stereo: Matcher, data: Path | None) -> StereoMatcher:
 
 def _load_calibration(image: ImageU8, path: Path | None) -> Calibration | None:
     """Load the rectified calibration and check that it fits the image; None if no path."""
-    from fieldcam.storage.formats.images import check_matches_calibration
+    from fieldcam.formats.images import check_matches_calibration
     from fieldcam.vision.calibration.formats.readers import load_rectified
 
     if path is None:

@@ -5,13 +5,13 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam.errors import InputError, MissingDatesError
+from fieldcam.formats.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.growth.assumptions import Assumptions, Question
 from fieldcam.growth.visits import find_days_in_other_year
 from fieldcam.growth.warnings import check_dates
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.season.commands.caliper_sheet import build_caliper_record
 from fieldcam.storage.journal.season import Season
-from fieldcam.storage.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.types import BlockRecord, Sighting
 
 SAME_MM = 0.005

@@ -11,14 +11,14 @@ import numpy as np
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.calipers import CaliperTable
+from fieldcam.formats.spreadsheets.typos import format_typo
 from fieldcam.growth.assumptions import Assumption
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.rates import CAMERA_VISIT_SCALE_SD
 from fieldcam.growth.typos import find_season_typos
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.report.growth_warnings import format_choice
-from fieldcam.storage.spreadsheets.calipers import CaliperTable
-from fieldcam.storage.spreadsheets.typos import format_typo
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import BlockRecord, Presence, Sighting
 from fieldcam.workflows.evaluation.agreement import MIN_CASES, MIN_PAIRS_FOR_LIMITS

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
-from fieldcam.storage.formats.output import Json, format_csv, round_all
+from fieldcam.formats.output import Json, format_csv, round_all
 from fieldcam.workflows.evaluation.comparison import CaliperComparison, sum_counts
 from fieldcam.workflows.evaluation.forecasts import BlockForecasts, ComparedForecast
 from fieldcam.workflows.evaluation.pairing import FruitletMatch, summarize_matches

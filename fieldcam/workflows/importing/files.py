@@ -11,8 +11,8 @@ from hashlib import file_digest
 from pathlib import Path
 
 from fieldcam.errors import CalibrationError, InputError, VideoError
+from fieldcam.formats.capture_folders import IMAGE_SUFFIXES, recording_day
 from fieldcam.growth.visits import MAX_SEASON
-from fieldcam.storage.formats.capture_folders import IMAGE_SUFFIXES, recording_day
 from fieldcam.types.videos import VideoInfo
 from fieldcam.vision.calibration.formats.readers import load_camera
 from fieldcam.workflows.importing.requests import HoldCode, HoldReason, Outcome

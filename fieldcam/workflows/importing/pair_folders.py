@@ -1,6 +1,6 @@
 """The folder of stereo pairs that an import names.
 
-`storage.formats.capture_folders` reads the layouts whose file names give the tag and the day.
+`formats.capture_folders` reads the layouts whose file names give the tag and the day.
 Published data sets often have only a left and a right folder, so their tags are read from the
 images.
 """
@@ -11,7 +11,7 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam.errors import InputError
-from fieldcam.storage.formats.capture_folders import (
+from fieldcam.formats.capture_folders import (
     LEFT_RIGHT_NAMING,
     SIDES,
     CaptureFile,

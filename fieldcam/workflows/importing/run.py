@@ -17,6 +17,8 @@ from fieldcam._util.cores import allocate_import
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
+from fieldcam.formats.capture_folders import CaptureFile, CaptureFolder, recording_day
+from fieldcam.formats.pair_files import read_pair_files
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.growth.warnings import check_dates
 from fieldcam.report.growth_warnings import format_warning
@@ -29,8 +31,6 @@ from fieldcam.season.commands.foreign_tags import OtherBlocks
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import load_comparison
 from fieldcam.season.queries.history import check_size_coverage
-from fieldcam.storage.formats.capture_folders import CaptureFile, CaptureFolder, recording_day
-from fieldcam.storage.formats.pair_files import read_pair_files
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
 from fieldcam.storage.journal.season import Capture, Season, group_by_pass
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX

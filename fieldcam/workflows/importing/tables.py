@@ -11,11 +11,11 @@ from itertools import count
 
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.growth.crop import TreeSettings
 from fieldcam.season.commands.blocks import check_season, describe_tree
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Scan, Season
-from fieldcam.storage.spreadsheets.calipers import CaliperTable
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, EntryId, Group, Presence, Tree, parse_fruit_number
 from fieldcam.types.blocks import GROUP_SEPARATOR

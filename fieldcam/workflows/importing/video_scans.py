@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 
 from fieldcam.errors import VideoError
+from fieldcam.formats.images import encode_png
 from fieldcam.report.overlay import CloseUp
 from fieldcam.season.queries.best_views import rank_view
-from fieldcam.storage.formats.images import encode_png
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.reconstruction import Landmark
 from fieldcam.tracking.tracks import View

@@ -10,8 +10,8 @@ from itertools import groupby
 from pathlib import Path, PureWindowsPath
 
 from fieldcam.errors import InputError
-from fieldcam.storage.formats.capture_folders import CaptureFile
-from fieldcam.storage.formats.images_raw import read_image_file
+from fieldcam.formats.capture_folders import CaptureFile
+from fieldcam.formats.images_raw import read_image_file
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture, group_by_pass
 from fieldcam.storage.store.seasons import StoredSeason

@@ -25,7 +25,7 @@ from fieldcam.errors import (
     RemoteError,
     StorageError,
 )
-from fieldcam.storage.formats.images import decode_stored
+from fieldcam.formats.images import decode_stored
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.fold import fold

@@ -12,9 +12,9 @@ from operator import attrgetter
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptResultError
+from fieldcam.formats.capture_folders import recording_day
 from fieldcam.season.commands.questions import Growth
 from fieldcam.season.commands.undo import STEP_UNDONE
-from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Moment, Statement
 from fieldcam.storage.journal.season import Capture, Scan, Season

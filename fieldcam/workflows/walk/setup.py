@@ -13,6 +13,7 @@ from functools import partial
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import StorageFullError
+from fieldcam.formats.capture_folders import recording_day
 from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import check_tree_settings
@@ -23,7 +24,6 @@ from fieldcam.season.commands.location import find_last_walk
 from fieldcam.season.commands.questions import DateChange
 from fieldcam.season.commands.undo import filter_undoable, revoke
 from fieldcam.season.commands.visit import VisitReader
-from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Moment
 from fieldcam.storage.journal.season import Block, Season, Visit

@@ -51,8 +51,8 @@ from fieldcam.errors import (
     IncompleteFrameError,
     LatePhotoError,
 )
+from fieldcam.formats.images import decode_capture, decode_stored
 from fieldcam.season.queries.calibration import LatestCalibration
-from fieldcam.storage.formats.images import decode_capture, decode_stored
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair

@@ -22,7 +22,7 @@ from fieldcam.errors import (
     CaptureTimeoutError,
     IncompleteFrameError,
 )
-from fieldcam.storage.formats.images import decode_capture
+from fieldcam.formats.images import decode_capture
 
 MODULES = ("vhci-hcd", "uvcvideo")
 PASSED = "all checks passed"

@@ -9,8 +9,8 @@ from support.sync import Laptop, Office
 from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.formats.spreadsheets.routes import read_route
 from fieldcam.storage.journal.events import BlockCreated
-from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.storage.store.store import Store
 from fieldcam.ui.tui.dialogs import answers
 from fieldcam.workflows.walk.setup import WalkSetup

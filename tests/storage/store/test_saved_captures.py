@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from support.walks.stored import START, raw_pair, save
 
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.storage.formats.images_raw import decode_raw, encode_raw
+from fieldcam.formats.images_raw import decode_raw, encode_raw
 from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.folder import LOG_NAME, open_data_folder, resolve_data_path
 from fieldcam.storage.store.store import open_store

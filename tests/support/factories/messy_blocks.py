@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from export.simulator.plan import BlockPlan, FruitletPlan, Variety
-from fieldcam.storage.spreadsheets.calipers import read_calipers
+from fieldcam.formats.spreadsheets.calipers import read_calipers
 from fieldcam.types import BlockRecord, ClusterCount, FruitletRecord, Presence, Sighting, SizeSource
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from support.factories.blocks import Measuring, hanging, measured_block

@@ -8,10 +8,10 @@ from typing import Any, Literal
 
 import numpy as np
 
+from fieldcam.formats.images_raw import encode_raw
 from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.commands.subject import CommandSubject, run_if_current
-from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import open_store
 from fieldcam.tracking.tracks import View

@@ -12,7 +12,7 @@ import pytest
 
 from export.simulator import BlockPlan, SimulatedCapture, render_capture
 from fieldcam.errors import ExitCode
-from fieldcam.storage.formats.images import write_png
+from fieldcam.formats.images import write_png
 from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.ui.cli import main
 from fieldcam.vision.model_registry import BUNDLED_FOLDER, Models, find_models

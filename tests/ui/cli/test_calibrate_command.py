@@ -22,8 +22,8 @@ from support.calibration_boards import (
 
 from fieldcam.camera import discovery
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ExitCode
-from fieldcam.storage.formats.capture_folders import read_pair_folder
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.capture_folders import read_pair_folder
+from fieldcam.formats.images import read_image
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 from fieldcam.ui.cli import main
 from fieldcam.ui.cli.checks import Health

@@ -27,8 +27,8 @@ from fieldcam.errors import (
     ExitCode,
     StorageFullError,
 )
-from fieldcam.storage.formats.capture_folders import read_capture_folder
-from fieldcam.storage.formats.images import read_pair
+from fieldcam.formats.capture_folders import read_capture_folder
+from fieldcam.formats.images import read_pair
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 from fieldcam.ui.cli import main
 

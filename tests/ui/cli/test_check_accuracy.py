@@ -10,7 +10,7 @@ from support.balls import render_balls
 from support.cli import Capture, assert_one_line_error, run
 
 from fieldcam.errors import ExitCode
-from fieldcam.storage.formats.images import read_image, write_png
+from fieldcam.formats.images import read_image, write_png
 from fieldcam.types import Calibration
 from fieldcam.ui.cli.checks import Health
 from fieldcam.ui.cli.doctor import check_accuracy

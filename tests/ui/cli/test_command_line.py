@@ -16,7 +16,7 @@ from support.factories.results import made_fruitlet, make_analysis_result
 from support.fake_pipeline import FakePipeline
 
 from fieldcam.errors import ExitCode
-from fieldcam.storage.formats.images import read_image
+from fieldcam.formats.images import read_image
 from fieldcam.storage.journal.entries import Moment
 from fieldcam.types import (
     Expectation,

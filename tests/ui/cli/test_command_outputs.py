@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from fieldcam.errors import ExitCode
-from fieldcam.storage.formats.images import write_png
+from fieldcam.formats.images import write_png
 from fieldcam.ui.cli import main
 
 GRAY = np.full((64, 64), 110, np.uint8)

@@ -18,8 +18,8 @@ from support.walks.photographed import TARGET, WINDOW, Photographed, corrected_f
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
+from fieldcam.formats.ply import VERTEX
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
-from fieldcam.storage.formats.ply import VERTEX
 from fieldcam.storage.journal.events import BlockCreated
 
 

@@ -15,7 +15,7 @@ from support.walks.stored import list_actions
 from fieldcam._util.cores import count_threads
 from fieldcam._util.text import format_time_left
 from fieldcam.errors import ExitCode, StorageFullError
-from fieldcam.storage.formats.images import write_png
+from fieldcam.formats.images import write_png
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Action, Reason, ReasonCode, Status

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 import pytest
 
-from fieldcam.storage.formats.images import read_image, write_png
+from fieldcam.formats.images import read_image, write_png
 from fieldcam.ui.cli import main
 
 pytestmark = pytest.mark.usefixtures("no_user_folders")

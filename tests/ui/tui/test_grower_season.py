@@ -17,10 +17,10 @@ from support.screens import SMALL, settled, text_of
 
 from fieldcam._util import system
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.season.queries.progress import BlockProgress, load_stored_progress
 from fieldcam.season.queries.spreadsheets import load_spreadsheets
-from fieldcam.storage.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.storage.store.store import open_store
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.types import DataKind, Setting

@@ -10,10 +10,10 @@ from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
 
+from fieldcam.formats.images_raw import encode_raw
 from fieldcam.report.canvas import Canvas
 from fieldcam.report.photos import draw_rings, place_labels
 from fieldcam.season.queries.decoder import demosaic_region, load_rectified_region
-from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.types import PixelFormat, Region, StereoPair
 from fieldcam.types.images import BAYER_CELLS, to_bayer
 from fieldcam.ui.terminal.appearance import DARK, LIGHT

@@ -13,7 +13,7 @@ from support.thinning_trials import DAYS, simulate_rows, write_rows
 from support.walks.stored import small_store
 from textual.widgets import OptionList
 
-from fieldcam.storage.spreadsheets.calipers import read_groups
+from fieldcam.formats.spreadsheets.calipers import read_groups
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store
 from fieldcam.types import DataKind, Setting

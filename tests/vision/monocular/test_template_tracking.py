@@ -11,7 +11,7 @@ import pytest
 from support.phone_loops import analyze, draw_loop, film, project_balls
 
 import fieldcam
-from fieldcam.storage.formats.loops import LoopEncoder, decode_loop
+from fieldcam.formats.loops import LoopEncoder, decode_loop
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import ReasonCode
 from fieldcam.types.pass_results import PassResult

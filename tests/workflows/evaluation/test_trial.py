@@ -9,10 +9,10 @@ from support.requests import apply, do, on
 from support.trials import TAGS, Trial
 
 from fieldcam.errors import InputError
+from fieldcam.formats.output import Json
 from fieldcam.season.commands.calipers import enter_caliper, open_cluster
 from fieldcam.season.commands.checks import remove
 from fieldcam.season.commands.counts import enter_count
-from fieldcam.storage.formats.output import Json
 from fieldcam.storage.journal.events import TagAssigned, TreeListed, TreeTreated
 from fieldcam.types import Floats
 from fieldcam.workflows.evaluation.comparison import compare_block, sum_counts

@@ -33,10 +33,10 @@ from fieldcam.errors import (
     StorageError,
     WorkerStoppedError,
 )
+from fieldcam.formats.capture_folders import read_capture_folder
+from fieldcam.formats.images import read_image
 from fieldcam.season.commands.location import find_last_walk
 from fieldcam.season.queries.export import list_accepted_captures
-from fieldcam.storage.formats.capture_folders import read_capture_folder
-from fieldcam.storage.formats.images import read_image
 from fieldcam.storage.journal.events import Analyzed, BlockCreated, Event, WalkOpened
 from fieldcam.storage.store.recovery import run_startup_check, verify_folder
 from fieldcam.storage.store.store import Store, open_store

@@ -12,6 +12,7 @@ from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, NEAR_TAG
 
 from fieldcam.errors import InputError
+from fieldcam.formats.coco import _annotations
 from fieldcam.season.commands.checks import (
     add_outline,
 )
@@ -19,7 +20,6 @@ from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.export import load_reviewed_capture
-from fieldcam.storage.formats.coco import _annotations
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Detection, EntryId, Flag
 from fieldcam.types.stored_lists import Outline

@@ -9,11 +9,11 @@ import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.formats.spreadsheets.routes import read_route
 from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.season.commands.questions import DateChange
 from fieldcam.season.commands.visit import VisitReader
 from fieldcam.storage.journal.entries import Moment
-from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Setting
 from fieldcam.workflows.walk.setup import WalkSetup, to_visit_date

@@ -14,8 +14,8 @@ from urllib.request import url2pathname
 from fieldcam._util.paths import expand_user
 from fieldcam._util.text import is_valid_name, normalize_name, parse_decimal
 from fieldcam.errors import InputError
-from fieldcam.storage.spreadsheets.dates import DateCell, parse_dates
-from fieldcam.storage.spreadsheets.sheets import Problems
+from fieldcam.formats.spreadsheets.dates import DateCell, parse_dates
+from fieldcam.formats.spreadsheets.sheets import Problems
 
 MAX_NAME_CHARS = 60
 YEARLESS_AHEAD = timedelta(days=30)

@@ -9,8 +9,8 @@ from textual.app import App
 
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
+from fieldcam.formats.spreadsheets.routes import read_route
 from fieldcam.season.commands.errors import SetupApprovalError
-from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.plausibility import format_setting_warning
 from fieldcam.types.trunks import check_load, parse_girth_mm

@@ -20,12 +20,12 @@ from fieldcam._util.atomic import check_new_target, write_target
 from fieldcam._util.paths import get_documents_folder
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
+from fieldcam.formats.spreadsheets.blank_sheet import build_blank_workbook
+from fieldcam.formats.spreadsheets.ledger import IGNORE, LATERAL
+from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.report.growth_text import reading_lines, unread_lines
 from fieldcam.season.queries.progress import BlockProgress
 from fieldcam.season.queries.spreadsheets import Spreadsheet, is_provisional, read_spreadsheet
-from fieldcam.storage.spreadsheets.blank_sheet import build_blank_workbook
-from fieldcam.storage.spreadsheets.ledger import IGNORE, LATERAL
-from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types.blocks import NO_SPRAY
 from fieldcam.types.plausibility import format_setting_warning
 from fieldcam.ui.tui.dialogs import answers
@@ -198,7 +198,7 @@ async def _correct(
     app: App[object], sheet: Spreadsheet, problem: str, days: Sequence[date], today: date
 ) -> Spreadsheet | None:
     """Offer to change a date or the role of any part. `problem` says why the file is unusable."""
-    from fieldcam.storage.spreadsheets.calipers import list_parts
+    from fieldcam.formats.spreadsheets.calipers import list_parts
 
     roles = sheet.load_roles()
     parts = await asyncio.to_thread(list_parts, Path(sheet.path))

@@ -20,9 +20,9 @@ from textual.visual import VisualType
 from textual.widget import Widget
 from textual.widgets import Button, DataTable, ProgressBar, Static
 
+from fieldcam.formats.capture_folders import recording_day
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.state import WalkState
-from fieldcam.storage.formats.capture_folders import recording_day
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.walk_text import format_progress
 from fieldcam.workflows.walk.device_status import Battery, is_battery_low, read_batteries

@@ -1,0 +1,133 @@
+"""Reading of a planned route from a table of `tree` and `tag` in walking order.
+
+The table can be a workbook or a CSV file with any separator, and may have a title above its header.
+An empty tree repeats the one above, and a two-column table needs no header. `trees.py` reads the
+columns of a trial, and any others are ignored.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.headers import (
+    REPLICATE,
+    ROW,
+    TREE,
+    FillRule,
+    HeadedTable,
+    TableRow,
+    TreeRef,
+    build_table,
+    fill_down,
+    find_table,
+    parse_tree,
+)
+from fieldcam.formats.spreadsheets.layouts import find_summary_rows
+from fieldcam.formats.spreadsheets.readers import read_sheets
+from fieldcam.formats.spreadsheets.sheets import Problems, parse_whole_number
+from fieldcam.formats.spreadsheets.trees import (
+    find_setting_columns,
+    is_treatment_heading,
+    name_trees,
+    name_trial_columns,
+    read_settings,
+)
+from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
+
+TAG = ("tag", "tag_id", "cluster")
+_COLUMNS_HINT = "It needs the columns tree and tag, in walking order."
+
+
+def read_route(path: Path) -> PlannedRoute:
+    """Read a route, raising InputError with the location of any problem."""
+    table = _find_route_table(path)
+    table = build_table(
+        table.sheet, table.header.start, len(table.header), name_trial_columns(table, table.names)
+    )
+    problems = Problems(path.name)
+    problems.add(*table.bad_rows)
+    problems.raise_if_any()
+    treatments = list(filter(is_treatment_heading, table.columns))
+    columns = list(filter(None, map(table.column, (ROW, TREE, treatments, REPLICATE))))
+    totals = find_summary_rows(table, {table.columns[name] for name in columns})
+    left_out = [
+        f"{row.location} is a total, and was left out."
+        for row in table.rows
+        if row.number in totals
+    ]
+    table = replace(table, rows=tuple(row for row in table.rows if row.number not in totals))
+    rows, merged = fill_down(table, FillRule(columns))
+    if not rows:
+        raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
+    refs = [parse_tree(table, row) for row in rows]
+    if unnamed := next((ref for ref in refs if not ref.tree), None):
+        raise InputError(f"{unnamed.location}: the tree is missing.")
+    if treatment := table.column(treatments):
+        spellings = {row.name(treatment).casefold(): row.name(treatment) for row in reversed(rows)}
+        spelled = (spellings[row.name(treatment).casefold()] for row in rows)
+        refs = [replace(ref, treatment=name) for ref, name in zip(refs, spelled, strict=True)]
+    labels, trees, notes = name_trees(refs, read_settings(table, find_setting_columns(table)))
+    if not any(ref.row for ref in refs):
+        _check_trees_contiguous([replace(ref, tree=k) for ref, k in zip(refs, labels, strict=True)])
+    if len({bool(tree.treatment) for tree in trees.values()}) > 1:
+        notes.append("A treatment repeats only within a tree, so type it for each tree.")
+    tags = _parse_tags(table, rows)
+    stops = tuple(PlannedStop(label, tag) for label, tag in zip(labels, tags, strict=True))
+    return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, *notes))), trees)
+
+
+def _find_route_table(path: Path) -> HeadedTable:
+    """Return the table of the only sheet that contains a route."""
+    filled = [sheet for sheet in read_sheets(path) if sheet.rows]
+    if not filled:
+        raise InputError(f"{path.name} is empty.", _COLUMNS_HINT)
+    found = [table for sheet in filled if (table := find_table(sheet, _is_heading)) is not None]
+    if len(found) > 1:
+        sheets = ", ".join(table.sheet.title or "" for table in found)
+        raise InputError(f"More than one sheet of {path.name} contains a route: {sheets}.")
+    if found:
+        return found[0]
+    first = filled[0].rows[0].cells  # A tree and a tag number need no heading.
+    if len(filled) == 1 and len(first) == 2 and parse_whole_number(first[1]) is not None:
+        return build_table(filled[0], 0, 0, ["tree", "tag"])
+    top = " ".join(filter(None, first))[:60]
+    raise InputError(f"{path.name} has no route header. It begins with {top!r}.", _COLUMNS_HINT)
+
+
+def _is_heading(names: Sequence[str]) -> bool:
+    has_trees = any(name in (*TREE, *REPLICATE) or is_treatment_heading(name) for name in names)
+    return has_trees and any(name in TAG for name in names)
+
+
+def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:
+    """Reject a tree number that recurs, since it could be a tree in another row."""
+    left: dict[str, str] = {}
+    before = ""
+    for ref in trees:
+        if ref.tree != before and ref.tree in left:
+            raise InputError(
+                f"{ref.location}: tree {ref.tree} appears again after tree {before}. It"
+                " could be the same tree, or a different one if the numbering restarts in"
+                " each row.",
+                "Add a column named row with each tree's row number.",
+            )
+        left[ref.tree] = ref.location
+        before = ref.tree
+
+
+def _parse_tags(table: HeadedTable, rows: Sequence[TableRow]) -> list[int]:
+    """Return each row's tag ID, raising InputError for an invalid or repeated one."""
+    column = table.column(TAG) or ""
+    locations: dict[int, str] = {}
+    for row in rows:
+        tag = row.integer(column, "tag")
+        if tag > HIGHEST_TAG_ID:
+            raise InputError(
+                f"{row.location}: tag {tag} does not exist. The highest ID is {HIGHEST_TAG_ID}."
+            )
+        if tag in locations:
+            first = locations[tag].rpartition(", ")[2]
+            raise InputError(f"{row.location}: tag {tag} is already in {first}.")
+        locations[tag] = row.location
+    return list(locations)
