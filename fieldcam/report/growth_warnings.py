@@ -125,7 +125,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.TOO_FEW_RATES: (
         "Only {value:.0f}% of the fruitlets have a growth rate; advice needs {limit:g}%.",
         "Check the uncertain matches. On the next visits, circle each cluster fully, hold leaves"
-        " aside, and size with calipers what the camera misses.",
+        " aside, and add the missed fruitlets in the check.",
     ),
     Code.DATES_OUT_OF_ORDER: (
         "The fruitlets were smaller on {days[1]} than on {days[0]}.",

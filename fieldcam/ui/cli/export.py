@@ -49,7 +49,7 @@ def export_csv(
 
     Args:
         out: The CSV file to write.
-        annotations: Also write the annotations as CSV: notes, marks and corrections.
+        annotations: Also write the annotations as CSV: notes and corrections.
         captures: Also write a CSV table of all photos.
     """
     from fieldcam._util.atomic import check_new_targets, write_target
