@@ -37,7 +37,7 @@ UNKNOWN = "unknown"
 
 
 class FrameFruitlet(msgspec.Struct, frozen=True):
-    """A fruitlet's body in a published frame, as read by eye."""
+    """A fruitlet's body in a published frame, with a model-labelled center and width."""
 
     center_px: tuple[float, float]
     width_px: float

@@ -9,7 +9,7 @@ The core's equator is the widest part of the body, so its diameter is what calip
 the minor axis of the core's silhouette from any direction. The segmentation network therefore
 learns to outline the core, and the neck, calyx and stalk cannot bias a diameter.
 
-The proportions were matched by eye to flash photos by Freeman and Kantor (arXiv 2503.03200).
+A model matched the proportions to flash photos by Freeman and Kantor (arXiv 2503.03200).
 """
 
 from __future__ import annotations

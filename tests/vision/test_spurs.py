@@ -110,6 +110,7 @@ def test_damaged_network_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 @pytest.mark.real
 def test_real_fruitlets_point_to_their_spurs(real: Path) -> None:
+    """The frames' spurs and centers are model-labelled."""
     folder = real / "fruitlets"
     spurs_px = json.loads((folder / "spurs.json").read_text())
     errors_mm = []
