@@ -2,6 +2,7 @@
 
 from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SHARP_MM
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 from .scenes import Image, mosaic
 
@@ -25,6 +26,7 @@ class Orchard:
         Rendering takes a few seconds, during which the previous cluster is shown.
         """
         self._index = (self._index + 1) % len(self.tag_ids)
-        pair = render_capture(self._block, self._index, self._day, sharp_mm=SHARP_MM).pair
-        self._seen = mosaic(pair.left), mosaic(pair.right)
+        capture = render_capture(self._block, self._index, self._day, sharp_mm=SHARP_MM)
+        self.calibration = format_rectified_calibration(capture.calibration)
+        self._seen = mosaic(capture.pair.left), mosaic(capture.pair.right)
         return self.tag_ids[self._index]
