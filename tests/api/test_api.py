@@ -110,10 +110,12 @@ def test_paper_example_has_the_sizes_of_the_paper_method_and_a_forecast() -> Non
 
 @pytest.mark.integration
 @pytest.mark.usefixtures("samples", "sample_season")
-def test_readme_example(capsys: Capture) -> None:
-    (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+@pytest.mark.parametrize("page", ["README.md", "docs/reference/python-api.md"])
+def test_example_in_the_docs(capsys: Capture, page: str) -> None:
+    (code,) = re.findall(r"```python\n(.*?)```", (ROOT / page).read_text("utf-8"), re.DOTALL)
     exec(code, {})
-    assert capsys.readouterr().out.count("<Forecast") == 2
+    printed = capsys.readouterr().out
+    assert printed.startswith("accept") and "<Forecast" in printed
 
 
 @pytest.mark.integration

@@ -489,7 +489,7 @@ def test_flash_is_off_during_preview(bench: Bench) -> None:
 
 
 def test_guides_settings_give_lit_pairs_and_previews(bench: Bench) -> None:
-    ace, blackfly = re.findall(r"```toml\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+    ace, blackfly, _ = re.findall(r"```toml\n(.*?)```", GUIDE.read_text(), re.DOTALL)
     settings = ace if bench.model is BASLER_ACE else blackfly
     with bench.opened(
         settings.replace("LEFT_SERIAL", LEFT_SERIAL).replace("RIGHT_SERIAL", RIGHT_SERIAL)

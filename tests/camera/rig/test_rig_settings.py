@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from fieldcam.camera.rig.settings import RigSettings, StereoLayout, load_settings, parse_settings
 from fieldcam.errors import CameraSettingsError
 
-PAGE = Path(__file__).parents[3] / "docs/how-to/connect-a-camera.md"
+PAGE = Path(__file__).parents[3] / "docs/how-to/build-a-flash-rig.md"
 WHOLE = """
 left = "A"
 right = "B"
@@ -112,8 +112,7 @@ def test_feature_file_path_is_relative_or_absolute(tmp_path: Path) -> None:
 
 
 def test_operator_guide_shows_every_key() -> None:
-    shown = re.search(r"```toml\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
-    assert shown is not None
-    keys = {line.lstrip("# ").split(" ")[0] for line in shown[1].splitlines() if " = " in line}
+    shown = re.findall(r"```toml\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)[-1]
+    keys = {line.lstrip("# ").split(" ")[0] for line in shown.splitlines() if " = " in line}
     assert keys == set(RigSettings.__struct_fields__)
-    parsed(shown[1])
+    parsed(shown)

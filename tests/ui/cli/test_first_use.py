@@ -1,4 +1,4 @@
-"""The steps of docs/how-to/choose-a-camera.md on an emulated module whose views are swapped."""
+"""The steps of docs/how-to/set-up-a-camera.md on an emulated module whose views are swapped."""
 
 import json
 import os
@@ -36,7 +36,7 @@ SEEDS, DAYS = (4, 5), 4
 SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
 MAX_ROUNDS = 3
 """A pose is shown again, because the camera may have seen it move."""
-GUIDE = Path(__file__).parents[3] / "docs/how-to/choose-a-camera.md"
+GUIDE = Path(__file__).parents[3] / "docs/how-to/set-up-a-camera.md"
 FIELDCAM = (sys.executable, "-m", "fieldcam")
 
 
