@@ -10,7 +10,7 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3.14 python3; 
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
 WORKERS ?= $(shell nproc)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
-# docs/reference/data-sets.md describes this folder.
+# docs/explanation/model-card.md describes this folder.
 REAL ?= ../shared/real
 # The last release, 0.11.0.
 BASE ?= 8bbf5dc8
@@ -65,7 +65,7 @@ bench: $(VENV)/.test-ready ## Compare the speed with that of BASE=COMMIT, and ch
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.regression $(BASE) $(BENCH_ARGS)
 
 train-held-out: $(VENV)/.export-ready ## Train two detectors that never see the real fruitlet frames
-	@test -d $(REAL)/fruit || { echo "$(REAL)/fruit is missing; see docs/reference/data-sets.md." >&2; exit 2; }
+	@test -d $(REAL)/fruit || { echo "$(REAL)/fruit is missing; see docs/explanation/model-card.md." >&2; exit 2; }
 	$(RENDER) --first 4000 --count 175
 	$(RENDER) --first 504000 --count 130 --randomize
 	$(RENDER) --first 800000 --count 130 --randomize --young

@@ -75,7 +75,7 @@ def pytest_configure() -> None:
 def real() -> Path:
     """The folder of third-party photographs, stereo pairs and calibrations."""
     if not REAL.is_dir():
-        pytest.skip(f"{REAL} is missing; see docs/reference/data-sets.md")
+        pytest.skip(f"{REAL} is missing; see docs/explanation/model-card.md")
     return REAL
 
 

@@ -77,7 +77,7 @@ def evaluate_boxes(models: Models, folder: Path) -> str:
         found = [instance.box_px for instance in segmenter.segment(image).instances]
         scores.append(boxes.score_boxes(found, true))
     if not scores:
-        raise InputError(f"{folder} has no photos.", "See docs/reference/data-sets.md.")
+        raise InputError(f"{folder} has no photos.", "See docs/explanation/model-card.md.")
     total = boxes.total(scores)
     row = ["apples", len(scores), total.true, f"{total.precision:.2f}", f"{total.recall:.2f}"]
     return format_markdown_table(["", "photos", "fruit", "precision", "recall"], row)
@@ -180,7 +180,7 @@ def evaluate_accuracy(
     """Measure the networks on real photos and on rendered pairs.
 
     This prints the accuracy page's tables for single photos. REAL holds the folders `fruitlets`,
-    `tomato_green` and `apples_green`, which docs/reference/data-sets.md describes. Missing rendered
+    `tomato_green` and `apples_green`, as in docs/explanation/model-card.md. Missing rendered
     pairs are rendered first and cached, which takes about 30 minutes.
 
     Args:

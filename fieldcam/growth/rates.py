@@ -1,6 +1,6 @@
 """Fruitlet growth rates, their measurement error, and the rule for whether a rate counts.
 
-The camera's error model was fitted to two rendered blocks (docs/explanation/forecast-accuracy.md).
+The camera's error model was fitted to two rendered blocks (docs/explanation/accuracy.md).
 Most sizes are within 0.2 mm, with a heavy tail from partly occluded fruitlets. The caliper error
 model follows from the paper's mean ranges of five repeated measurements: 0.50 mm below 8 mm, 0.34
 mm up to 12 mm and 0.71 mm above. The expected range of five normal errors is 2.326 standard

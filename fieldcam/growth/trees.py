@@ -13,7 +13,7 @@ DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.
 
 It was measured on simulated blocks and includes camera error
-(docs/explanation/forecast-accuracy.md).
+(docs/explanation/accuracy.md).
 """
 
 

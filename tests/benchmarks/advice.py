@@ -1,6 +1,6 @@
 """How often the spray advice is given and wrong on simulated blocks with field problems.
 
-`make measure-advice` prints the table in docs/explanation/forecast-accuracy.md.
+`make measure-advice` prints the figures in docs/explanation/accuracy.md.
 The target is 30 to 50%
 above or below the true crop load. Advice is wrong if it says to spray a crop that is below the
 target, or not to spray one that is above it. Seeds below `FIRST_SEED` are for development.

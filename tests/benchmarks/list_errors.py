@@ -1,6 +1,6 @@
 """The crop load from a camera's lists, with and without counts by eye, on simulated blocks.
 
-`make measure-advice` prints the table in docs/explanation/forecast-accuracy.md. Every row has the
+`make measure-advice` prints the figures in docs/explanation/accuracy.md. Every row has the
 same blocks of 70 clusters on two visits, whose sizes have a camera's errors. The bias and the RMS
 error are against the forecast from the same block's exact sizes. An interval is judged against the
 crop load of the whole orchard, and the target is anywhere from 50% below to 50% above that. Counts

@@ -1,6 +1,6 @@
 """The interval and the advice on simulated blocks whose trees differ, or whose camera misses fruit.
 
-`make measure-advice` prints the table in docs/explanation/forecast-accuracy.md, and fails if a
+`make measure-advice` prints the table in docs/explanation/accuracy.md, and fails if a
 figure misses its limit. Seeds below `FIRST_SEED` are for development.
 """
 

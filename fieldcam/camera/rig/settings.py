@@ -152,5 +152,5 @@ def _find_line_conflict(settings: RigSettings) -> str | None:
 
 def _make_settings_error(name: str, problem: str) -> CameraSettingsError:
     return CameraSettingsError(
-        f"{name} {problem}.", "See docs/how-to/connect-a-camera.md for a complete example."
+        f"{name} {problem}.", "See docs/how-to/build-a-flash-rig.md for a complete example."
     )

@@ -1,6 +1,6 @@
 """The plain tables that researchers query. They are derived from the journal, and can be dropped.
 
-`docs/reference/sql.md` describes them. The CSV exports are made of the same rows.
+`docs/reference/python-api.md` describes them. The CSV exports are made of the same rows.
 """
 
 import logging

@@ -1,6 +1,6 @@
 """Device-side constants of the USB3 Vision protocol; all fields are little-endian.
 
-Sources: the public hosts and devices listed in `docs/development/emulated-camera.md`.
+Sources: the public hosts and devices listed in `docs/development/developer-guide.md`.
 """
 
 import struct

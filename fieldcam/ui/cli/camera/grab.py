@@ -24,7 +24,7 @@ Entry = dict[str, Any]
 STEREO_WARNINGS = {
     ReasonCode.SWAPPED_CAMERAS: "Objects appear farther right in the right image, so the"
     " cameras are swapped. Exchange `left` and `right` in camera.toml"
-    " (see docs/how-to/connect-a-camera.md). For a side-by-side camera, `fieldcam calibrate`"
+    " (see docs/how-to/build-a-flash-rig.md). For a side-by-side camera, `fieldcam calibrate`"
     " records the order.",
     ReasonCode.MISPAIRED: "The left and right images show different scenes. Aim at something"
     " 40 cm away. If this stays, check `layout` in camera.toml, and"
