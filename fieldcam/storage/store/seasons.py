@@ -205,7 +205,10 @@ class StoredSeason(Season):
             if other.day <= day:
                 outcome = lists.get(other.day, UNTOUCHED).review.outcome
                 is_bare = outcome.leaves_bare(is_bare, bool(other.count))
-        may_show_fruit = stored.members or stored.review.ambiguity
+        # A glance in passing may have caught a neighbor, and replaces nothing.
+        may_show_fruit = (
+            stored.members or stored.review.ambiguity
+        ) and not stored.review.is_partial
         if stored.is_known or (is_bare and not may_show_fruit):
             return ScanState.BARE
         return ScanState.TODO

@@ -178,6 +178,14 @@ def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) 
     assert ann.list_known_days() == [0, 4] and not ann.load(4).needs_check
 
 
+@pytest.mark.parametrize(("is_complete", "state"), [(False, "bare"), (True, "todo")])
+def test_only_a_whole_loop_reopens_a_bare_cluster(ann: Crew, is_complete: bool, state: str) -> None:
+    ann.circle(0, [])
+    ann.check(0, is_at_tree=True).press(Control.CONFIRM)
+    ann.circle(4, OWN, is_complete=is_complete)
+    assert ann.walk.season.load_state(TAG, to_date(4)) == state
+
+
 @pytest.mark.integration
 @pytest.mark.parametrize("correction", ["remove", "hidden", "own loop"])
 def test_correction_that_a_confirmation_did_not_know_needs_a_check(

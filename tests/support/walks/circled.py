@@ -57,8 +57,10 @@ class Crew:
     def open(self, day: int) -> OpenVisit:
         return OpenVisit(self.walk.store, self.walk.visit(day))
 
-    def circle(self, day: int, spheres: Sequence[Sphere], turn_deg: float = 0) -> list[str]:
-        """Store a complete pass, and return its captures."""
+    def circle(
+        self, day: int, spheres: Sequence[Sphere], turn_deg: float = 0, is_complete: bool = True
+    ) -> list[str]:
+        """Store a pass, and return its captures."""
         store = self.walk.store
         pass_id = next(self._seeds)
         keys = []
@@ -69,7 +71,7 @@ class Crew:
             )
             keys.append(saved.key)
         self.analyze(keys, day, spheres, turn_deg)
-        store.append(events.PassRecorded(self.walk.block, tuple(keys), True))
+        store.append(events.PassRecorded(self.walk.block, tuple(keys), is_complete))
         return keys
 
     def analyze(
