@@ -134,7 +134,9 @@ def match_visit(
     spread = min(SPREAD_PER_DAY * days, 0.7)
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
     matching = match_points(before, now, log_odds, motion)
-    if hidden_count:
+    if reconstruction.target and matching.probabilities.sum() < 0.5:
+        same_cluster = 0.0  # Only the prior would speak for fruit of which none is recognized.
+    elif hidden_count:
         # A density would let a few hidden fruitlets explain all the fruit of another cluster.
         same_cluster = match_visit(predicted, tag, reconstruction, days, stated).same_cluster
     else:

@@ -87,7 +87,7 @@ class Linker:
         cluster = list(self._members)
         if not self._has_members:
             cluster = by_views.expand_target(matched) if matched else by_views.target
-            cluster = [landmark for landmark in cluster if not self._was_removed(landmark)]
+            cluster = [landmark for landmark in cluster if not self._stays_out(landmark)]
         new = [landmark for landmark in cluster if landmark not in matched]
         self._add_new_landmarks(sorted(new, key=self._get_numbering_order), membership)
         self._add_unseen_members()
@@ -100,12 +100,16 @@ class Linker:
         """Whether the list already says which landmarks are the cluster's."""
         return self._scan.is_touched or self._draft.measured_on is not None
 
-    def _was_removed(self, landmark: Landmark) -> bool:
-        """Return whether a person took a landmark's fruit off the last visit's list."""
+    def _stays_out(self, landmark: Landmark) -> bool:
+        """Return whether the last visit left a landmark's fruit out, and that should stand.
+
+        It does if a person removed it, or if today's views are not sure of it either.
+        """
         if not self.fits or landmark not in self._recognized:
             return False
         removed = find_refs(self._last_photos.views, self._last_photos.stored.removed_pixels)
-        return not set(removed).isdisjoint(self._recognized[landmark].refs)
+        is_removed = not set(removed).isdisjoint(self._recognized[landmark].refs)
+        return is_removed or self.reconstruction.membership[landmark] < MIN_MATCH_CONFIDENCE
 
     # Finding what the list's rows are about.
 

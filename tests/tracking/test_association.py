@@ -87,7 +87,7 @@ def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> 
 def test_only_plausible_growth_is_matched(grown_mm: float, is_same: bool) -> None:
     """The position is consistent with either outcome."""
     tracks = track(made_scan(0, ring([12.0]), 0), made_scan(3, ring([12.0 + grown_mm]), 0))
-    assert list_track_ids(tracks) == ([(0, 0)] if is_same else [(0,), (0,)])
+    assert list_track_ids(tracks) == ([(0, 0)] if is_same else [(0,)])  # The other visit asks.
 
 
 def test_fruitlets_are_numbered_from_the_largest_of_the_first_visit() -> None:

@@ -1,0 +1,33 @@
+"""Fruit that the last visit's list lacks, and that may be a neighbor's."""
+
+import numpy as np
+import pytest
+from support.factories.clusters import Sphere, later, made_scan, ring
+
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.types.fruitlet_lists import Ambiguity
+
+OWN = ring((9, 8, 7.5, 8.5))
+
+
+@pytest.mark.parametrize(
+    "centers_mm", [[(8, 0, 25)], [(30, 0, 25), (-30, 3, -25)]], ids=["one", "two"]
+)
+def test_list_without_any_known_fruitlet_asks_whether_it_is_the_same_cluster(centers_mm):
+    strangers = [Sphere(9 + k, np.array(at, float), 5 - k / 2) for k, at in enumerate(centers_mm)]
+    scans = made_scan(0, OWN, 0, -30, 30), made_scan(4, strangers, 0, -30, 30)
+    _, second = track_fruitlets(scans).values()
+    assert not second.is_known
+    assert second.review.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+
+
+@pytest.mark.parametrize(("distance_mm", "rows"), [(40, 4), (36, 5)])
+def test_fruit_that_the_last_list_left_out_joins_only_if_the_views_are_sure(distance_mm, rows):
+    beside = Sphere(9, np.array([-44.0, 0, 0]), 7.0)
+    nearer = Sphere(9, np.array([-distance_mm, 0, 0], float), 9.0)
+    scans = (
+        made_scan(0, [*OWN, beside], 0, -30, 30),
+        made_scan(4, [*later(OWN, spread=1.0), nearer], 0, -30, 30),
+    )
+    first, second = track_fruitlets(scans).values()
+    assert (len(first.rows), len(second.rows)) == (4, rows)
