@@ -98,7 +98,8 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
         """The key under which later events on the same subject replace this one.
 
         Of several events with the same subject and fact, only the latest wins. "" means that
-        events of this kind never replace each other, as with notes.
+        events of this kind never replace each other, as with notes. A kind that states only one
+        fact about its subject sets this as a class attribute.
         """
         return ""
 
@@ -213,14 +214,10 @@ class BlockDescribed(BlockChange, frozen=True):
     """A block's details were corrected."""
 
     undo = UndoScope.SETUP, "the block details"
+    fact = "the block's details"
     orchard: Line
     variety: Line
     season: Year
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a block's latest details replace the earlier ones."""
-        return "the block's details"
 
     def describe(self) -> str:
         return f"orchard {self.orchard}, variety {self.variety}, season {self.season}"
@@ -230,15 +227,11 @@ class BlockRenamed(BlockChange, frozen=True):
     """A block got another name."""
 
     undo = UndoScope.BLOCKS, "the renaming"
+    fact = "the block's name"
     name: Line
 
     def __post_init__(self) -> None:
         _check_name(self.name)
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a block's latest renaming replaces the earlier ones."""
-        return "the block's name"
 
     def describe(self) -> str:
         return f"name {self.name}"
@@ -248,13 +241,9 @@ class BlockMerged(BlockChange, frozen=True):
     """A block was merged into another block, or split from it."""
 
     undo = UndoScope.BLOCKS, "the merge or split"
+    fact = "merging the block"
     into: Id | None
     """None keeps the block apart, even from one with the same details."""
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a block's latest merge or split replaces the earlier ones."""
-        return "merging the block"
 
     def describe(self) -> str:
         return "kept apart" if self.into is None else f"merged into {self.into[:8]}"
@@ -348,12 +337,8 @@ class RoutePlanned(BlockEvent, frozen=True):
     """The walking order was planned. Routes that two crews planned at once are joined."""
 
     undo = UndoScope.SETUP, "the route"
+    fact = "the route"
     tag_ids: tuple[Count, ...]
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a new route replaces the earlier one."""
-        return "the route"
 
 
 class SettingChanged(BlockEvent, frozen=True):
@@ -450,15 +435,11 @@ class VisitRedated(VisitEvent, frozen=True):
     """A visit's date was corrected, for example after a wrong system clock."""
 
     undo = UndoScope.SETUP, "the visit date"
+    fact = "the date of a visit"
     day: date
 
     def __post_init__(self) -> None:
         check_year(self.day)
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a visit's latest date correction wins."""
-        return "the date of a visit"
 
     def describe(self) -> str:
         return f"visit dated {self.day}"
@@ -644,13 +625,9 @@ class Counted(ScanEvent, frozen=True):
     """A person counted the fruitlets that the cluster has on the tree. 0 says that it is bare."""
 
     undo = UndoScope.FRUITLETS, "the count"
+    fact = "the count"
     fruitlets: Annotated[int, Meta(ge=0, le=MAX_COUNTED)] | None
     """None if the count is void, because it was of another cluster."""
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a scan's latest count replaces the earlier ones."""
-        return "the count"
 
     def describe(self) -> str:
         if self.fruitlets is None:
@@ -662,6 +639,7 @@ class ListStored(ScanEvent, frozen=True):
     """A person edited or confirmed the scan's list. It lapses if one of its views is taken away."""
 
     undo = UndoScope.FRUITLETS, "the correction"
+    fact = "the list"
     checked: StoredList
     summary: Line
     """What the person did, such as "fruitlet 3 removed"."""
@@ -676,11 +654,6 @@ class ListStored(ScanEvent, frozen=True):
     @property
     def undo_label(self) -> str:
         return "the correction" if self.checked.confirmation is None else "the confirmation"
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a scan's latest list replaces the earlier ones."""
-        return "the list"
 
     def describe(self) -> str:
         return self.summary
@@ -791,16 +764,12 @@ class Recalibrated(CaptureEvent, frozen=True):
     """The capture's calibration was corrected, which invalidates sizes from the old one."""
 
     undo = UndoScope.REPROCESS, "the calibration correction"
+    fact = "the calibration of a photo"
     calibration: StoredFile
     result: FileName | None = None
     """The result that becomes the current one, or None if its analysis failed."""
     warp: PixelWarp = PixelWarp()
     """The map from a `Pixel` to the left image as this calibration rectifies it."""
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a capture's latest calibration correction wins."""
-        return "the calibration of a photo"
 
     @property
     def files(self) -> tuple[StoredFile, ...]:
@@ -823,12 +792,8 @@ class TagCorrected(CaptureEvent, frozen=True):
     """The capture shows this tag, whichever one was read or expected."""
 
     undo = UndoScope.WALK, "the tag correction"
+    fact = "the tag of a photo"
     tag_id: Count
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a capture's latest tag correction wins."""
-        return "the tag of a photo"
 
     def describe(self) -> str:
         return f"tag set to {self.tag_id}"

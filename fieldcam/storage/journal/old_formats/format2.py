@@ -149,11 +149,7 @@ class ListReopened(events.ScanEvent, frozen=True):
     """A confirmation was taken back."""
 
     undo = UndoScope.FRUITLETS, "reopening the list"
-
-    @property
-    def fact(self) -> str:
-        """The name of a stored list, so that these replace each other."""
-        return "the list"
+    fact = events.ListStored.fact  # These replace each other.
 
     def describe(self) -> str:
         return "list reopened"
