@@ -7,7 +7,7 @@ from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.scan_progress import exclude_passes
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.events import UndoScope
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.store import Store
@@ -48,8 +48,8 @@ def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     steps = [entry for entry in _list_steps(visit) if _get_tag(visit, entry) == tag_id]
     if not steps:
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has no change to undo.")
-    is_about_photos = bool(filter_undoable(steps[-1:], [UndoScope.WALK]))
-    about = visit.now.season.locate(Statement(steps[-1].events[0], steps[-1]))
+    is_about_photos = steps[-1].events[0].undo_scope is UndoScope.WALK
+    about = visit.now.season.locate_command(steps[-1])
     assert about is not None  # It has a tag.
     label = revoke(visit.store, steps[-1], STEP_UNDONE)
     # The check may show another of the cluster's visits.
@@ -111,19 +111,8 @@ def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
 
 
 def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:
-    """Return the entries that can be undone in one of the `scopes`, such as the walk or Setup.
-
-    An entry's first event stands for its command, and declares the scope.
-    """
-    undoable = []
-    for entry in entries:
-        undo = entry.events[0].undo if entry.events else None
-        if undo is None:
-            continue
-        scope, _ = undo
-        if scope in scopes:
-            undoable.append(entry)
-    return undoable
+    """Return the entries whose command can be undone in one of the `scopes`, such as Setup."""
+    return [entry for entry in entries if entry.command and entry.command.undo_scope in scopes]
 
 
 def revoke(store: Store, entry: Entry, why: str = "") -> str:
@@ -154,7 +143,7 @@ def _list_steps(visit: OpenVisit) -> list[Entry]:
 
 def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
     """Return the tag of the cluster that an entry's command is about, or None if there is none."""
-    about = visit.now.season.locate(Statement(entry.events[0], entry))
+    about = visit.now.season.locate_command(entry)
     return None if about is None else about.tag_id
 
 

@@ -134,6 +134,11 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
         return statements
 
     @property
+    def command(self) -> Event | None:
+        """The first event, which stands for the command. None if all are of a later version."""
+        return self.events[0] if self.events else None
+
+    @property
     def is_by_person(self) -> bool:
         """Whether an operator wrote the entry, and not the import or reprocess command."""
         return self.operator not in (IMPORT_OPERATOR, REPROCESS_OPERATOR)

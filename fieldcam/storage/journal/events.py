@@ -79,6 +79,11 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
     """Where the event can be undone, and what the message then calls it."""
 
     @property
+    def undo_scope(self) -> UndoScope | None:
+        """Where the event can be undone, if anywhere."""
+        return None if self.undo is None else self.undo[0]
+
+    @property
     def undo_label(self) -> str:
         """What the message calls the event when it is undone."""
         return "" if self.undo is None else self.undo[1]

@@ -153,8 +153,7 @@ def _drop_undone(entries: Iterable[Entry]) -> tuple[list[Entry], list[Entry]]:
     for entry in sorted(distinct.values(), key=attrgetter("order"), reverse=True):
         if entry.id in undone:
             continue
-        # An entry has no events if all of them are of kinds that only a later version knows.
-        first = entry.events[0] if entry.events else None
+        first = entry.command
         if isinstance(first, events.Refiled):
             undone.update(first.revoked)
             refiled = dict.fromkeys(first.entries, first.visit) | refiled
@@ -241,7 +240,7 @@ def _fold_captures(
     captures = {}
     withdrawn = {}
     for entry in entries:
-        first = entry.events[0] if entry.events else None
+        first = entry.command
         if isinstance(first, events.Captured) and first.visit in days:
             capture = _fold_capture(tuple(pending.pop(entry.id)), days[first.visit])
             if capture.is_withdrawn:
@@ -337,7 +336,7 @@ def _find_void_entries(entries: Iterable[Entry], withdrawn: Collection[EntryId])
     if not void:
         return void
     for entry in entries:
-        first = entry.events[0] if entry.events else None
+        first = entry.command
         about: Sequence[EntryId] = ()
         if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.RETAKEN:
             about = first.captures
@@ -380,7 +379,7 @@ def _find_list_undos(
     undo_of = {undo.events[0].parent: undo for undo in undos}
     by_scan: dict[tuple[int, date], Undos] = defaultdict(tuple)
     for entry in entries:
-        event = entry.events[0] if entry.id in undo_of and entry.events else None
+        event = entry.command if entry.id in undo_of else None
         if isinstance(event, events.ListStored) and event.visit in days:
             by_scan[event.tag_id, days[event.visit]] += ((entry, undo_of[entry.id]),)
     return by_scan

@@ -856,6 +856,10 @@ class Season:
             return Correction(statement, self.days[event.visit], tag_id, None)
         return None
 
+    def locate_command(self, entry: Entry) -> Correction | None:
+        """Return what an entry's command is about, as `locate` does."""
+        return None if entry.command is None else self.locate(Statement(entry.command, entry))
+
     def iter_corrections(self) -> Iterator[Correction]:
         """Yield what the operators stated on visits, oldest first, even if it was replaced."""
         for entry in self.entries:

@@ -16,7 +16,7 @@ from fieldcam.formats.capture_folders import recording_day
 from fieldcam.season.commands.questions import Growth
 from fieldcam.season.commands.undo import STEP_UNDONE
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, Moment, Statement
+from fieldcam.storage.journal.entries import Entry, Moment
 from fieldcam.storage.journal.season import Capture, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
@@ -231,7 +231,7 @@ def _is_since(entry: Entry, first: Entry) -> bool:
 
 
 def _get_day(season: Season, entry: Entry) -> date | None:
-    about = season.locate(Statement(entry.events[0], entry)) if entry.events else None
+    about = season.locate_command(entry)
     return None if about is None else about.day
 
 
@@ -265,7 +265,7 @@ def _list_preparations(
     breaks = _iter_breaks(season, first.device)
     resumed = min((time for time in breaks if last_time < time <= first.logical_time), default=0)
     for step in since_photo:
-        about = season.locate(Statement(step.events[0], step))
+        about = season.locate_command(step)
         is_elsewhere = about is not None and about.tag_id != photo.tag_id
         if step.logical_time < resumed or (is_elsewhere and not resumed):
             return
