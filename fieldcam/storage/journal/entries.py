@@ -165,6 +165,9 @@ class Statement(msgspec.Struct, Generic[EventT], frozen=True, eq=False):
     entry: Entry
 
 
+Statements = tuple[Statement[Event], ...]
+
+
 class _Kind(msgspec.Struct):
     """Only the `kind` field of an event, for recognizing the events of later versions."""
 

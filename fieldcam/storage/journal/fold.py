@@ -27,7 +27,7 @@ from msgspec import structs
 
 from fieldcam._util.text import normalize_name
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.entries import Entry, Statement, Statements
 from fieldcam.storage.journal.events import Event
 from fieldcam.storage.journal.old_formats.folding import complete_kept_pass, drop_restarted
 from fieldcam.storage.journal.season import (
@@ -47,7 +47,6 @@ from fieldcam.types import EntryId, Setting, SprayRecord
 CACHED_CAPTURES = 4096
 """About three blocks' worth."""
 
-Statements = tuple[Statement[Event], ...]
 Undos = tuple[tuple[Entry, Entry], ...]
 """Each undone entry, with the one that undid it."""
 _SHEET_EVENTS = events.CaliperEntry, events.CalipersFinished
@@ -325,9 +324,7 @@ def _choose_tag(
         moved_by = latest.entry if latest.event.tag_id != tag_expected else None
         return latest.event.tag_id, moved_by
     # A photo of the wrong tag must not end the search for the right one.
-    if tag_read is not None and tag_expected is None:
-        return tag_read, None
-    return tag_expected, None
+    return (tag_read if tag_expected is None else tag_expected), None
 
 
 def _find_void_entries(entries: Iterable[Entry], withdrawn: Collection[EntryId]) -> set[EntryId]:
@@ -409,10 +406,13 @@ def _fold_clusters(
             captures_of[capture.tag_id, capture.day].append(capture)
 
     statements_of: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
+    proposals = {}
     for subject in list(pending):
         event = pending[subject][0].event
         if isinstance(event, events.ScanEvent) and event.visit in days:
             statements_of[event.tag_id, days[event.visit]] += pending.pop(subject)
+        elif isinstance(event, events.ListProposed):
+            proposals[event.tag_id] = tuple(pending.pop(subject))
 
     scans: dict[int, tuple[Scan, ...]] = defaultdict(tuple)
     for key in sorted({*captures_of, *statements_of}):
@@ -428,10 +428,6 @@ def _fold_clusters(
             tag_id, day, scan_captures, statements, lapsed.last(events.ListStored), undos
         )
         scans[tag_id] += (scan,)
-    proposals = {}
-    for subject in list(pending):
-        if isinstance(event := pending[subject][0].event, events.ListProposed):
-            proposals[event.tag_id] = tuple(pending.pop(subject))
     return {
         tag_id: _fold_cluster(
             tag_scans,
@@ -448,9 +444,7 @@ def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
     A capture whose tag was corrected sorts by the time of that correction, so a pass that was just
     moved to a tag is the latest of that tag's scan.
     """
-    if capture.moved_by is not None:
-        return capture.moved_by.order
-    return capture.entry.order
+    return (capture.moved_by or capture.entry).order
 
 
 @lru_cache(maxsize=CACHED_CAPTURES // 4)
@@ -484,8 +478,7 @@ def _fold_scan(
         if views is None or (views & standing and not views & discarded):
             current.append(statement)
     facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
-    counts = Facts(tuple(current)).select(events.Counted)
-    zero_counts = tuple(count.entry for count in counts if count.event.fruitlets == 0)
+    zero_counts = tuple(stated.entry for stated in current if _is_zero_count(stated.event))
     claims = (conflict.claims[0].event for conflict in facts.conflicts)
     is_contested = any(isinstance(claim, events.ListStored) for claim in claims)
     is_contested |= _is_list_crossed(statements, captures, list_undos)
@@ -622,22 +615,17 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
     so that a glance at another trial's tag adds nothing.
     """
     assigned = {statement.event.tag_id: statement for statement in setup.select(events.TagAssigned)}
-    trees: dict[int, str | None] = {}
-    added_by: dict[int, Entry] = {}
+    tags = {}
     for tag_id, statement in assigned.items():
         if not statement.event.is_removed:
-            trees[tag_id] = statement.event.tree
-            added_by[tag_id] = statement.entry
+            tags[tag_id] = statement.event.tree, statement.entry
     for cluster in clusters:
-        if cluster.tag_id in trees:
+        if cluster.tag_id in tags:
             continue
-        for capture in cluster.captures:
-            if _adds_tag(capture):
-                trees[cluster.tag_id] = capture.taken.tree
-                added_by[cluster.tag_id] = capture.entry
-                break
-    oldest_first = sorted(added_by, key=lambda tag_id: added_by[tag_id].order)
-    return {tag_id: (trees[tag_id], added_by[tag_id]) for tag_id in oldest_first}
+        if first := next(filter(_adds_tag, cluster.captures), None):
+            tags[cluster.tag_id] = first.taken.tree, first.entry
+    oldest_first = sorted(tags, key=lambda tag_id: tags[tag_id][1].order)
+    return {tag_id: tags[tag_id] for tag_id in oldest_first}
 
 
 def _adds_tag(capture: Capture) -> bool:

@@ -9,13 +9,13 @@ from datetime import date
 from functools import cached_property
 from itertools import combinations
 from random import Random
-from typing import Self, TypeVar
+from typing import Self
 
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, Moment, Statement
+from fieldcam.storage.journal.entries import Entry, EventT, Moment, Statement
 from fieldcam.storage.journal.events import Analyzed, Captured, Event
 from fieldcam.types import (
     TAG_SIZE_MM,
@@ -39,8 +39,6 @@ from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.stored_lists import UNTOUCHED, Confirmation, StoredList
 from fieldcam.types.warps import PixelWarp
 
-_EventT = TypeVar("_EventT", bound=Event)
-
 
 @dataclass(frozen=True, slots=True)
 class Conflict:
@@ -58,17 +56,17 @@ class Facts:
     statements: tuple[Statement[Event], ...] = ()
     conflicts: tuple[Conflict, ...] = ()
 
-    def select(self, kind: type[_EventT]) -> list[Statement[_EventT]]:
+    def select(self, kind: type[EventT]) -> list[Statement[EventT]]:
         """Return the statements of one kind."""
         return [statement for statement in self.statements if isinstance(statement.event, kind)]  # type: ignore[misc]
 
-    def all(self, kind: type[_EventT]) -> list[_EventT]:
+    def all(self, kind: type[EventT]) -> list[EventT]:
         """Return the events of one kind."""
         return [
             statement.event for statement in self.statements if isinstance(statement.event, kind)
         ]
 
-    def last(self, kind: type[_EventT]) -> _EventT | None:
+    def last(self, kind: type[EventT]) -> EventT | None:
         """Return the latest event of one kind, or None if there is none."""
         return next(reversed(self.all(kind)), None)
 

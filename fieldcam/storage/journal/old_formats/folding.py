@@ -1,11 +1,9 @@
 """The old statements that change what the others about their capture or scan mean."""
 
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Statement
+from fieldcam.storage.journal.entries import Statement, Statements
 from fieldcam.storage.journal.old_formats.format3 import Restarted
 from fieldcam.types import Status
-
-Statements = tuple[Statement[events.Event], ...]
 
 
 def complete_kept_pass(statements: Statements) -> Statements:
