@@ -24,7 +24,7 @@ from fieldcam.storage.journal.events import (
     check_year,
     list_kinds,
 )
-from fieldcam.storage.journal.old_formats.decoding import OLD_KINDS, convert_events
+from fieldcam.storage.journal.old_formats import format2, format3
 from fieldcam.types import EntryId
 from fieldcam.types.serialization import dump_json, unpack_array
 from fieldcam.types.stored_lists import Id
@@ -36,7 +36,9 @@ IMPORT_OPERATOR, REPROCESS_OPERATOR = "import", "reprocess"
 FORMAT = 5
 """The format of what this version stores. `old_formats` reads the earlier ones."""
 _KINDS = {kind.__name__: kind for kind in list_kinds()}
-_KINDS_BY_AGE = {False: _KINDS, True: _KINDS | {kind.__name__: kind for kind in OLD_KINDS}}
+_OLD_KINDS = {kind.__name__: kind for kind in (*format2.KINDS, *format3.KINDS)}
+"""In an old entry, these take the place of today's kinds of the same name."""
+_KINDS_BY_AGE = {False: _KINDS, True: _KINDS | _OLD_KINDS}
 _DECODERS = {
     is_old: msgspec.json.Decoder(reduce(operator.or_, kinds.values()), dec_hook=unpack_array)
     for is_old, kinds in _KINDS_BY_AGE.items()
@@ -197,7 +199,10 @@ def decode_entry(content: bytes) -> Entry:
         raise InvalidEntryError(str(error)) from error
     entry_id = compute_entry_id(content)
     known = tuple(event for event in decoded if event is not None)
-    events = convert_events(known, entry_id, encoded.block) if encoded.is_old else known
+    events = known
+    if encoded.is_old:  # Formats 2 to 4 do not name themselves, so both conversions apply.
+        as_format3 = format2.convert_events(known, encoded.block)
+        events = tuple(new for old in as_format3 for new in format3.convert_event(old, entry_id))
     values = msgspec.structs.asdict(encoded)
     values.update(id=entry_id, events=events, unknown=len(decoded) - len(known))
     return Entry(**values)
