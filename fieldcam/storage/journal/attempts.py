@@ -93,7 +93,8 @@ def choose_attempt(
         later_views = [views[capture.id] for capture in later_usable]
         fitting = select_fitting_views(earlier_views, later_views, is_lenient=_is_single(later))
         outliers = [capture for capture in later_usable if views[capture.id] not in fitting]
-        may_replace = is_conclusive and (_is_complete(later) or bool(outliers))
+        is_complete = any(capture.is_of_complete_pass for capture in later)
+        may_replace = is_conclusive and (is_complete or bool(outliers))
         if is_replaceable and may_replace and not is_measured(_build_attempt(scan, current)):
             current = later
             contradicting = 0
@@ -130,8 +131,3 @@ def _build_attempt(scan: Scan, chosen: Sequence[Capture], contradicting_views: i
 
 def _is_single(captures: Sequence[Capture]) -> bool:
     return all(capture.taken.pass_id is None for capture in captures)
-
-
-def _is_complete(captures: Sequence[Capture]) -> bool:
-    ends = (capture.facts.last(events.PassRecorded) for capture in captures)
-    return any(end is not None and end.is_complete for end in ends)

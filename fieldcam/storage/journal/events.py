@@ -23,7 +23,6 @@ from msgspec import Meta
 from fieldcam._util.text import format_count, is_valid_name
 from fieldcam.types import Answer, Detection, Exposure, PixelFormat, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
-from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_detection
 from fieldcam.types.stored_lists import Id, Millimeters, Number, Pixels, StoredList
 from fieldcam.types.warps import PixelWarp
@@ -744,11 +743,6 @@ class Analyzed(CaptureEvent, frozen=True):
     @property
     def files(self) -> tuple[StoredFile, ...]:
         return (self.file,)
-
-    @property
-    def is_flawed(self) -> bool:
-        """Whether the verdict is RETAKE for a reason that biases the sizes."""
-        return self.status is Status.RETAKE and not HARMLESS_FLAWS.issuperset(self.reasons)
 
 
 class AnalysisFailure(CaptureEvent, frozen=True):

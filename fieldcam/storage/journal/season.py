@@ -36,6 +36,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.blocks import GROUP_SEPARATOR
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
+from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.stored_lists import UNTOUCHED, Confirmation, StoredList
 from fieldcam.types.warps import PixelWarp
 
@@ -186,6 +187,12 @@ class Capture:
         return self.facts.last(events.Kept) is not None
 
     @property
+    def is_of_complete_pass(self) -> bool:
+        """Whether its pass has ended after going far enough around the cluster."""
+        end = self.facts.last(events.PassRecorded)
+        return end is not None and end.is_complete
+
+    @property
     def has_unseen_warning(self) -> bool:
         """Whether it was imported with a warning, as of drift, that nobody has accepted.
 
@@ -280,7 +287,9 @@ class Capture:
     @property
     def is_flawed(self) -> bool:
         """Whether its verdict is RETAKE for a reason that biases its sizes."""
-        return self.result is not None and self.result.is_flawed
+        if self.result is None or self.result.status is not Status.RETAKE:
+            return False
+        return not HARMLESS_FLAWS.issuperset(self.result.reasons)
 
     @property
     def may_be_used(self) -> bool:
@@ -325,11 +334,9 @@ def select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
     """
     passes = set()
     for capture in captures:
-        end = capture.facts.last(events.PassRecorded)
-        is_complete = end is not None and end.is_complete
         is_spoiled_addition = capture.is_flawed and capture.taken.pass_id is not None
         is_deliberate = not (capture.taken.is_followed or is_spoiled_addition)
-        if is_complete or is_deliberate:
+        if capture.is_of_complete_pass or is_deliberate:
             passes.add(capture.pass_key)
     return [capture for capture in captures if capture.pass_key in passes]
 
@@ -339,11 +346,11 @@ def are_ready(captures: Sequence[Capture]) -> bool:
 
     Their single photos count as one pass. Without a conclusive view, nothing is awaited.
     """
-    passes: dict[Hashable, list[Capture]] = {}
-    for capture in select_conclusive(captures):
-        key = None if capture.taken.pass_id is None else capture.pass_key
-        passes.setdefault(key, []).append(capture)
-    begun = [views for views in passes.values() if any(view.may_be_used for view in views)]
+    passes = _group(
+        select_conclusive(captures),
+        lambda capture: None if capture.taken.pass_id is None else capture.pass_key,
+    )
+    begun = [views for views in passes if any(view.may_be_used for view in views)]
     for views in begun:
         # An extra view does not hold back the pass before it.
         recorded = (view for view in views if view.facts.last(events.PassRecorded))
@@ -407,9 +414,10 @@ class Scan:
         counts = self.facts.select(events.Counted)
         if not counts or counts[-1].event.fruitlets != 0:
             return None
-        entry = counts[-1].entry
-        is_skipped = any(skip.entry.has_seen(entry) for skip in self.facts.select(events.Skipped))
-        return None if is_skipped else entry
+        return None if self._is_skipped_since(counts[-1].entry) else counts[-1].entry
+
+    def _is_skipped_since(self, entry: Entry) -> bool:
+        return any(skip.entry.has_seen(entry) for skip in self.facts.select(events.Skipped))
 
     def is_retaken(self, capture: Capture) -> bool:
         """Return whether a person discarded a capture, or replaced it by a photo that stands."""
@@ -495,12 +503,8 @@ class Scan:
 
         The sheet may give the scan's sizes, or stand beside the camera's.
         """
-        skips = self.facts.select(events.Skipped)
-        for sheet in self.facts.select(events.CalipersFinished):
-            was_skipped_since = any(skip.entry.has_seen(sheet.entry) for skip in skips)
-            if not was_skipped_since:
-                return True
-        return False
+        sheets = self.facts.select(events.CalipersFinished)
+        return any(not self._is_skipped_since(sheet.entry) for sheet in sheets)
 
     @property
     def has_check_sheet(self) -> bool:
