@@ -143,7 +143,7 @@ def select_fitting_views(
     fitting = []
     for whole in _reconstruct_passes(later):
         if match_reconstructions(reconstruction, whole).is_same:
-            fitting += [view for view, _ in whole.poses]
+            fitting += list(whole.poses)
     for view in later:
         if _get_camera_pose(view) is None:
             is_identified = is_lenient and view.result.tag is not None
@@ -157,13 +157,13 @@ def select_fitting_views(
 def _fuse_one_cluster(views: tuple[View, ...]) -> Reconstruction:
     """Fuse the views that show one cluster, and return them in the order of capture."""
     reconstruction = _fuse(views)
-    left_out = [view for view in views if view not in dict(reconstruction.poses)]
+    left_out = [view for view in views if view not in reconstruction.poses]
     if len(left_out) > len(reconstruction.poses):  # The middle view may be of another cluster.
         reconstruction = max(
             reconstruction, _fuse(left_out), key=lambda reconstruction: len(reconstruction.poses)
         )
 
-    poses = dict(reconstruction.poses)
+    poses = reconstruction.poses
     landmarks = []
     for landmark in reconstruction.landmarks:
         as_taken = sorted(
@@ -171,7 +171,7 @@ def _fuse_one_cluster(views: tuple[View, ...]) -> Reconstruction:
         )
         landmarks.append(replace(landmark, observations=tuple(as_taken)))
     outlier_views = [view for view in views if view not in poses and view.result.tag]
-    poses_as_taken = tuple((view, poses[view]) for view in views if view in poses)
+    poses_as_taken = {view: poses[view] for view in views if view in poses}
     return Reconstruction(poses_as_taken, tuple(landmarks), len(outlier_views))
 
 
@@ -191,12 +191,7 @@ def _fuse(views: Sequence[View]) -> Reconstruction:
         # The early views were matched with only a few others, so their matches may be wrong.
         for view in single:
             reconstruction = _add_view(_remove_view(reconstruction, view), view)
-    return _center_frame(
-        Reconstruction(
-            reconstruction.poses,
-            _merge_duplicates(reconstruction) if single else reconstruction.landmarks,
-        )
-    )
+    return _center_frame(_merge_duplicates(reconstruction) if single else reconstruction)
 
 
 def _get_camera_pose(view: View) -> CameraPose | None:
@@ -219,7 +214,7 @@ def _reconstruct_passes(views: Sequence[View]) -> list[Reconstruction]:
         ):
             tracks.setdefault(observation.measurement, []).append(observation)
         landmarks = tuple(make_landmark(track, poses) for track in tracks.values())
-        reconstructions.append(Reconstruction(tuple(poses.items()), landmarks))
+        reconstructions.append(Reconstruction(poses, landmarks))
     return reconstructions
 
 
@@ -287,16 +282,14 @@ def _add_pass(reconstruction: Reconstruction, other: Reconstruction) -> Reconstr
         return reconstruction
     moved = match.pose
     poses = dict(reconstruction.poses)
-    for view, pose in other.poses:
+    for view, pose in other.poses.items():
         rotation = pose.rotation @ moved.rotation
         poses[view] = Pose(moved.origin_mm, rotation, pose.apply(moved.center_mm), moved.scale)
     tracks = {landmark: landmark.observations for landmark in reconstruction.landmarks}
     for landmark in other.landmarks:
         matched = match.matches.get(landmark, landmark)
         tracks[matched] = tracks.get(matched, ()) + landmark.observations
-    return Reconstruction(
-        tuple(poses.items()), tuple(make_landmark(track, poses) for track in tracks.values())
-    )
+    return Reconstruction(poses, tuple(make_landmark(track, poses) for track in tracks.values()))
 
 
 def _list_points(reconstruction: Reconstruction, landmarks: Sequence[Landmark]) -> PointSet:
@@ -305,7 +298,7 @@ def _list_points(reconstruction: Reconstruction, landmarks: Sequence[Landmark]) 
     # The cluster's center is the median of the views' estimates of it, in the reconstruction's
     # frame.
     cluster_centers_mm = []
-    for view, pose in reconstruction.poses:
+    for view, pose in reconstruction.poses.items():
         if (in_view_mm := _find_cluster_center(view)) is not None:
             cluster_centers_mm.append(pose.invert(in_view_mm))
     cluster_center_mm = np.median(cluster_centers_mm, axis=0)
@@ -358,10 +351,9 @@ def _add_view(reconstruction: Reconstruction, view: View) -> Reconstruction:
     if not reconstruction.landmarks:
         if not (is_identified or view.is_followed):
             return reconstruction
-        poses = dict(reconstruction.poses)
-        poses[view] = _align_tags(reconstruction.tag, view.result.tag)
+        poses = {**reconstruction.poses, view: _align_tags(reconstruction.tag, view.result.tag)}
         landmarks = tuple(make_landmark([observation], poses) for observation in observations)
-        return Reconstruction(tuple(poses.items()), landmarks)
+        return Reconstruction(poses, landmarks)
     matching = _match_view(reconstruction, view)
     is_accepted = _is_fit_sufficient(reconstruction, view, matching, is_identified)
     return _add_matches(reconstruction, view, matching) if is_accepted else reconstruction
@@ -374,7 +366,7 @@ def _add_matches(reconstruction: Reconstruction, view: View, matching: Matching)
     match is uncertain, the detection is left out, unless the operator outlined it.
     """
     landmarks = list(reconstruction.landmarks)
-    poses = {**dict(reconstruction.poses), view: matching.pose}
+    poses = {**reconstruction.poses, view: matching.pose}
     for column, observation in enumerate(build_observations(view)):
         match_index = matching.matches[column]
         if match_index == UNMATCHED:
@@ -385,12 +377,12 @@ def _add_matches(reconstruction: Reconstruction, view: View, matching: Matching)
             landmarks[match_index] = make_landmark(
                 [*landmarks[match_index].observations, observation], poses
             )
-    return Reconstruction(tuple(poses.items()), tuple(landmarks))
+    return Reconstruction(poses, tuple(landmarks))
 
 
 def _remove_view(reconstruction: Reconstruction, view: View) -> Reconstruction:
     """Remove a view's pose and observations, and the landmarks that only it observed."""
-    poses = {other: pose for other, pose in reconstruction.poses if other is not view}
+    poses = {other: pose for other, pose in reconstruction.poses.items() if other is not view}
     landmarks = []
     for landmark in reconstruction.landmarks:
         rest = [
@@ -400,7 +392,7 @@ def _remove_view(reconstruction: Reconstruction, view: View) -> Reconstruction:
             landmarks.append(landmark)  # Reusing the object keeps its cached properties.
         elif rest:
             landmarks.append(make_landmark(rest, poses))
-    return Reconstruction(tuple(poses.items()), tuple(landmarks))
+    return Reconstruction(poses, tuple(landmarks))
 
 
 def _is_fit_sufficient(
@@ -434,16 +426,16 @@ def _center_frame(reconstruction: Reconstruction) -> Reconstruction:
     """Return a reconstruction whose frame is rotated to the mean of its cameras' orientations."""
     if len(reconstruction.poses) < 2:
         return reconstruction
-    turn = average_rotations([pose.rotation for _, pose in reconstruction.poses])
-    poses = []
-    for view, pose in reconstruction.poses:
+    turn = average_rotations([pose.rotation for pose in reconstruction.poses.values()])
+    poses = {}
+    for view, pose in reconstruction.poses.items():
         turned = replace(pose, origin_mm=turn @ pose.origin_mm, rotation=pose.rotation @ turn.T)
-        poses.append((view, turned))
+        poses[view] = turned
     landmarks = []
     for landmark in reconstruction.landmarks:
         covariance_mm2 = turn @ landmark.covariance_mm2 @ turn.T
         landmarks.append(Landmark(landmark.observations, turn @ landmark.center_mm, covariance_mm2))
-    return Reconstruction(tuple(poses), tuple(landmarks))
+    return Reconstruction(poses, tuple(landmarks))
 
 
 def _match_view(reconstruction: Reconstruction, view: View) -> Matching:
@@ -511,14 +503,14 @@ def _find_cluster_center(view: View) -> F64 | None:
     return np.asarray(camera.back_project(image_center_px, range_mm), np.float64)
 
 
-def _merge_duplicates(reconstruction: Reconstruction) -> tuple[Landmark, ...]:
-    """Return a reconstruction's landmarks, with those that are probably one fruitlet merged.
+def _merge_duplicates(reconstruction: Reconstruction) -> Reconstruction:
+    """Return a reconstruction in which the landmarks that are probably one fruitlet are merged.
 
     Stereo matching sometimes gives a fruitlet the depth of the leaf beside it, which makes a second
     landmark and would split its track. A landmark is merged into the nearest one with more support,
     unless a view shows both, they are too far apart, or the operator pointed at it.
     """
-    poses = dict(reconstruction.poses)
+    poses = reconstruction.poses
     kept: list[Landmark] = []
     for landmark in sorted(reconstruction.landmarks, key=lambda landmark: -landmark.support):
         views = {observation.view for observation in landmark.observations}
@@ -541,7 +533,7 @@ def _merge_duplicates(reconstruction: Reconstruction) -> tuple[Landmark, ...]:
                 for observation in joining
             )
         kept[kept.index(nearest)] = replace(nearest, observations=nearest.observations + joining)
-    return tuple(kept)
+    return Reconstruction(poses, tuple(kept))
 
 
 def _compute_mahalanobis_distance(

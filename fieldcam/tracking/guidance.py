@@ -74,7 +74,7 @@ def build_guidance(
     unlisted = _find_unlisted(scan, rows, center_mm)
     guidance = Guidance(
         angles=_count_angles(reconstruction, positions),
-        best_view=_choose_best_view([view for view, _ in reconstruction.poses], rows, unlisted),
+        best_view=_choose_best_view(list(reconstruction.poses), rows, unlisted),
         unlisted=tuple(_describe_unlisted(scan, landmark) for landmark in unlisted),
         rings=tuple(rings),
     )
@@ -178,7 +178,7 @@ def _predict_outlines(
 ) -> Iterator[tuple[EntryId, Ellipse]]:
     """Yield the ID of each view that does not show a row, and the circle where it should appear."""
     showing = {ref.view for ref in row.refs}
-    for view, pose in reconstruction.poses:
+    for view, pose in reconstruction.poses.items():
         if view.id in showing or (row.before is Presence.FALLEN and not showing):
             continue
         camera = view.result.calibration
@@ -192,7 +192,7 @@ def _locate_in_last_view(
     point_mm: F64, reconstruction: Reconstruction
 ) -> tuple[float, float, float]:
     """Map a (3,) point of the reconstruction to the last usable view's camera frame."""
-    _, pose = reconstruction.poses[-1]
+    *_, pose = reconstruction.poses.values()
     x, y, z = pose.apply(point_mm).round(2).tolist()
     return x, y, z
 
@@ -235,7 +235,7 @@ def _has_unexplained_faint_detection(reconstruction: Reconstruction, center_mm: 
     points_mm = np.array(
         [center_mm, *(landmark.center_mm for landmark in reconstruction.landmarks)]
     )
-    for view, pose in reconstruction.poses:
+    for view, pose in reconstruction.poses.items():
         camera = view.result.calibration
         in_view_mm = pose.apply(points_mm)
         for faint_px in view.result.faint_px:
@@ -269,7 +269,9 @@ def _compute_bearings(
 ) -> dict[View, F64]:
     """Return each view's (3,) unit vector from the center of the `positions` to its camera."""
     center_mm = _find_center_mm(reconstruction, positions)
-    offsets_mm = {view: pose.invert(np.zeros(3)) - center_mm for view, pose in reconstruction.poses}
+    offsets_mm = {
+        view: pose.invert(np.zeros(3)) - center_mm for view, pose in reconstruction.poses.items()
+    }
     return {view: offset_mm / np.linalg.norm(offset_mm) for view, offset_mm in offsets_mm.items()}
 
 
@@ -299,7 +301,7 @@ def _choose_move(
         wanted: The positions of the fruitlets that the scan still looks for.
     """
     bearings = _compute_bearings(reconstruction, positions)
-    last, last_pose = reconstruction.poses[-1]
+    last, last_pose = list(reconstruction.poses.items())[-1]
     scores_deg = {}
     for step, (right, up) in MOVES.items():
         direction = np.array((right, -up, 0.0)) @ last_pose.rotation  # Its y axis points down.

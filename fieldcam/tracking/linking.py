@@ -428,7 +428,7 @@ class Linker:
         come first, and then the larger ones.
         """
         first = landmark.observations[0]
-        views = [view for view, _ in self.reconstruction.poses]
+        views = list(self.reconstruction.poses)
         if landmark.is_manual and first.fruitlet.cluster is None:
             # A fruit that only the operator found comes after those of all views.
             return len(views), False, self.reconstruction.landmarks.index(landmark)

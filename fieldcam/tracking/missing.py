@@ -78,7 +78,7 @@ def compare_side_visibility(
     """
     beside_mm = position.center_mm + np.outer((1, -1), position.diameter_mm * direction)
     sides = []
-    for view, pose in reconstruction.poses:
+    for view, pose in reconstruction.poses.items():
         toward, opposite = measure_visible_fraction(
             view, pose.apply(beside_mm), position.diameter_mm, 0.0
         )

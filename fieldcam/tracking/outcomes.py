@@ -38,7 +38,7 @@ def review_list(
         proposal.earlier or is_mixed
     )
     if_settled = _decide_outcome(proposal, reconstruction, None, was_bare)
-    used = tuple(view.id for view, _ in reconstruction.poses)
+    used = tuple(view.id for view in reconstruction.poses)
     disagreements = {*proposal.disagreements, scan.disagreement}
     return Review(
         outcome,
@@ -64,7 +64,7 @@ def _decide_outcome(
         if track.last is None or track.last.presence is not Presence.FALLEN or row.is_present:
             rows.append(row)
             had_fruit |= track.last is not None
-    conclusive_views = {view.id for view, _ in reconstruction.poses} - scan.interrupted_views
+    conclusive_views = {view.id for view in reconstruction.poses} - scan.interrupted_views
     if not any(row.is_present for row in rows):
         if scan.has_counted_fruit:
             return ScanOutcome.UNKNOWN

@@ -7,7 +7,7 @@ applied here.
 import math
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence, Set
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from statistics import median
 
@@ -169,7 +169,7 @@ class Landmark:
 class Reconstruction:
     """The camera poses and 3D landmarks of one visit's usable views of a cluster."""
 
-    poses: tuple[tuple[View, Pose], ...] = ()
+    poses: Mapping[View, Pose] = field(default_factory=dict)
     """Each usable view in order of capture, with the transform to its camera frame."""
     landmarks: tuple[Landmark, ...] = ()
     outlier_views: int = 0
@@ -185,7 +185,7 @@ class Reconstruction:
         tags = []
         centers_mm = []
         rotations = []
-        for view, pose in self.poses:
+        for view, pose in self.poses.items():
             tag = view.result.tag
             if tag is not None and tag.rotation:
                 tags.append(tag)
@@ -205,12 +205,11 @@ class Reconstruction:
         A landmark with only a few faint detections has none. It is often a sepal or a misplaced
         copy of a fruitlet, whose stalk would meet the others just as well.
         """
-        poses = dict(self.poses)
         stalks = {}
         for landmark in self.landmarks:
             observations = landmark.observations if landmark.support >= 1 else ()
             stalks[landmark] = combine_stalks(
-                seen.stalk.rotate(poses[seen.view].rotation.T) for seen in observations
+                seen.stalk.rotate(self.poses[seen.view].rotation.T) for seen in observations
             )
         return stalks
 
@@ -258,7 +257,7 @@ class Reconstruction:
         log_odds = []
         for landmark in self.landmarks:
             showing = {observation.view for observation in landmark.observations}
-            other_poses = ((view, pose) for view, pose in self.poses if view not in showing)
+            other_poses = {view: pose for view, pose in self.poses.items() if view not in showing}
             size_mm = landmark.diameter_mm
             # The clearance exceeds the radius, so that the object does not occlude itself.
             (miss_probability,) = estimate_miss_probability(
@@ -307,7 +306,7 @@ class Reconstruction:
         """Collect the tag's center and each camera's position and viewing ray."""
         cameras_mm = []
         viewing_rays = []
-        for view, pose in self.poses:
+        for view, pose in self.poses.items():
             camera = view.result.calibration
             ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
             cameras_mm.append(pose.invert(np.zeros(3)))
@@ -345,7 +344,7 @@ def apply_outlines(
     An outline takes the place of the detection that it replaced. Any other joins the landmark that
     should appear there, or else starts one.
     """
-    poses = {corrected[view]: pose for view, pose in reconstruction.poses}
+    poses = {corrected[view]: pose for view, pose in reconstruction.poses.items()}
     observations = {seen.ref: seen for view in poses for seen in build_observations(view)}
     outlines = [seen for ref, seen in observations.items() if ref.detection >= FIRST_OUTLINE_ID]
     landmarks = []
@@ -373,7 +372,7 @@ def apply_outlines(
             landmarks[landmarks.index(joined)] = make_landmark(
                 [*joined.observations, outline], poses
             )
-    return replace(reconstruction, poses=tuple(poses.items()), landmarks=tuple(landmarks))
+    return replace(reconstruction, poses=poses, landmarks=tuple(landmarks))
 
 
 def _find_landmark_at(
@@ -424,7 +423,7 @@ def locate_rows(
     located = {}
     for owner, observations in groups.items():
         known = unchanged.get(tuple(observations))
-        landmarks.append(known or make_landmark(observations, dict(reconstruction.poses)))
+        landmarks.append(known or make_landmark(observations, reconstruction.poses))
         if isinstance(owner, StoredRow):
             located[landmarks[-1]] = owner
     added = (landmark for landmark, row in located.items() if row.made_by is Author.PERSON)

@@ -4,7 +4,7 @@ This one model says whether a detection that the other views lack is a false pos
 missing fruitlet has fallen, and from which side a hidden one may show.
 """
 
-from collections.abc import Iterable
+from collections.abc import Mapping
 
 import numpy as np
 
@@ -24,7 +24,7 @@ _DISK = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag, np.zeros(len(_SUNFLOWER))], 
 
 
 def estimate_miss_probability(
-    poses: Iterable[tuple[View, Pose]], centers_mm: F64, diameter_mm: float, clearance_mm: float
+    poses: Mapping[View, Pose], centers_mm: F64, diameter_mm: float, clearance_mm: float
 ) -> F64:
     """Return the (K,) probability that all of some views would miss a fruitlet at each position.
 
@@ -36,7 +36,7 @@ def estimate_miss_probability(
             the fruitlet's center.
     """
     missed = np.ones(len(centers_mm))
-    for view, pose in poses:
+    for view, pose in poses.items():
         visible_fraction = measure_visible_fraction(
             view, pose.apply(centers_mm), diameter_mm, clearance_mm
         )

@@ -29,7 +29,7 @@ OTHER_CLUSTER = [Sphere(k, np.array([28.0 * k - 42, 0, 0]), 13.0 + k) for k in r
 
 
 def list_used(*views: View) -> list[str]:
-    return [view.id for view, _ in fuse_views(views).poses]
+    return [view.id for view in fuse_views(views).poses]
 
 
 def with_flaw(view: View, code: ReasonCode) -> View:
