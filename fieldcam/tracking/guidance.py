@@ -62,7 +62,6 @@ def build_guidance(
         for row in scan.stored.rows
         if row.number and row.place
     }
-    positions = list(by_number.values())
     rows = listed.fruitlets
     rings = []
     for row in rows:
@@ -70,10 +69,10 @@ def build_guidance(
             place_mm = _locate_in_last_view(position.center_mm, reconstruction)
             expected = _predict_outlines(row, position, reconstruction)
             rings.append(Ring(row.number, place_mm, tuple(expected)))
-    center_mm = _find_center_mm(reconstruction, positions)
+    center_mm = _find_center_mm(reconstruction, list(by_number.values()))
     unlisted = _find_unlisted(scan, rows, center_mm)
     guidance = Guidance(
-        angles=_count_angles(reconstruction, positions),
+        angles=_count_angles(reconstruction, center_mm),
         best_view=_choose_best_view(list(reconstruction.poses), rows, unlisted),
         unlisted=tuple(_describe_unlisted(scan, landmark) for landmark in unlisted),
         rings=tuple(rings),
@@ -81,7 +80,7 @@ def build_guidance(
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
     is_next_view_wide = listed.ambiguity is not None or len(listed.used) + 1 == WIDE_VIEW
     cluster_mm = _to_tag_frame(center_mm, reconstruction.tag)
-    if positions and cluster_mm and not is_next_view_wide:
+    if by_number and cluster_mm and not is_next_view_wide:
         place_mm = _locate_in_last_view(center_mm, reconstruction)
         guidance = replace(guidance, cluster_mm=cluster_mm, place_mm=place_mm)
     wanted, turn_deg = _choose_view(scan, listed, reconstruction, by_number, guidance.angles)
@@ -104,7 +103,7 @@ def _choose_view(
         by_number: The known positions of its fruitlets in the reconstruction.
         angles: As in `Guidance`.
     """
-    positions = list(by_number.values())
+    center_mm = _find_center_mm(reconstruction, list(by_number.values()))
     usable_count = len(reconstruction.poses)
     sought: Sequence[ListedFruitlet] = ()
     usable_ids = {view.id for view in scan.views if is_usable(view)}
@@ -115,14 +114,14 @@ def _choose_view(
             return None, 0
         # A scan that could end takes a few more views if a match or a size is in doubt.
         may_end = is_finished(listed, angles) and listed.ambiguity is None
-        if may_end and not _has_doubt(listed.fruitlets, reconstruction, positions):
+        if may_end and not _may_gain(listed.fruitlets, reconstruction, center_mm):
             return None, 0
         # An unusable view is repeated only early. After a pass, a new direction helps more.
         if scan.views[-1].id not in listed.used and usable_count <= FIRST_VISIT_VIEWS:
             return NextStep.RETAKE, 0
     numbers = (row.number for row in sought or listed.unsettled)
     wanted = [by_number[number] for number in numbers if number in by_number]
-    return _choose_move(reconstruction, positions, wanted)
+    return _choose_move(reconstruction, center_mm, wanted)
 
 
 def _has_enough_views(views: Sequence[View], usable_count: int) -> bool:
@@ -197,16 +196,14 @@ def _locate_in_last_view(
     return x, y, z
 
 
-def _has_doubt(
-    rows: Sequence[ListedFruitlet],
-    reconstruction: Reconstruction,
-    positions: Sequence[PositionEstimate],
+def _may_gain(
+    rows: Sequence[ListedFruitlet], reconstruction: Reconstruction, center_mm: F64
 ) -> bool:
     """Return whether a scan with few views could gain a match, a fruitlet or a better size.
 
     That is so if a size is rough or a match is uncertain, or if the reconstruction has an unlisted
-    landmark near the center of the fruitlets' `positions`. If some fruitlet is new, a faint
-    detection there counts too.
+    landmark near the cluster's (3,) center. If some fruitlet is new, a faint detection there counts
+    too.
     """
     view_count = len(reconstruction.poses)
     if view_count > FIRST_VISIT_VIEWS:
@@ -215,12 +212,9 @@ def _has_doubt(
     if (is_rough and view_count < FIRST_VISIT_VIEWS) or any(row.is_uncertain for row in rows):
         return True
     listed_refs = {ref for row in rows for ref in row.refs}
-    center_mm = _find_center_mm(reconstruction, positions)
     for landmark in reconstruction.landmarks:
-        if (
-            listed_refs.isdisjoint(landmark.refs)
-            and math.dist(landmark.center_mm, center_mm) < CLUSTER_RADIUS_MM
-        ):
+        is_near = math.dist(landmark.center_mm, center_mm) < CLUSTER_RADIUS_MM
+        if is_near and listed_refs.isdisjoint(landmark.refs):
             return True
     has_new_fruitlet = any(row.before is None for row in rows)
     return has_new_fruitlet and _has_unexplained_faint_detection(reconstruction, center_mm)
@@ -264,30 +258,25 @@ def _find_center_mm(reconstruction: Reconstruction, positions: Sequence[Position
     return np.array((0.0, 0.0, 1.0))  # Without either, it is straight ahead.
 
 
-def _compute_bearings(
-    reconstruction: Reconstruction, positions: Sequence[PositionEstimate]
-) -> dict[View, F64]:
-    """Return each view's (3,) unit vector from the center of the `positions` to its camera."""
-    center_mm = _find_center_mm(reconstruction, positions)
+def _compute_bearings(reconstruction: Reconstruction, center_mm: F64) -> dict[View, F64]:
+    """Return each view's (3,) unit vector from the cluster's (3,) center to its camera."""
     offsets_mm = {
         view: pose.invert(np.zeros(3)) - center_mm for view, pose in reconstruction.poses.items()
     }
     return {view: offset_mm / np.linalg.norm(offset_mm) for view, offset_mm in offsets_mm.items()}
 
 
-def _count_angles(reconstruction: Reconstruction, positions: Sequence[PositionEstimate]) -> int:
-    """Count the views whose directions to the fruitlets' `positions` are `SEPARATE_DEG` apart."""
+def _count_angles(reconstruction: Reconstruction, center_mm: F64) -> int:
+    """Count the views whose directions to the cluster's (3,) center are `SEPARATE_DEG` apart."""
     separate: list[F64] = []
-    for bearing in _compute_bearings(reconstruction, positions).values():
+    for bearing in _compute_bearings(reconstruction, center_mm).values():
         if all(bearing @ other < math.cos(math.radians(SEPARATE_DEG)) for other in separate):
             separate.append(bearing)
     return len(separate)
 
 
 def _choose_move(
-    reconstruction: Reconstruction,
-    positions: Sequence[PositionEstimate],
-    wanted: Sequence[PositionEstimate],
+    reconstruction: Reconstruction, center_mm: F64, wanted: Sequence[PositionEstimate]
 ) -> tuple[NextStep, int]:
     """Return the direction and the angle in degrees by which to move the camera for another view.
 
@@ -297,10 +286,10 @@ def _choose_move(
 
     Args:
         reconstruction: The scan's usable views, fused. The move starts from the latest.
-        positions: The positions of all fruitlets, whose center the camera circles.
+        center_mm: The cluster's (3,) center, which the camera circles.
         wanted: The positions of the fruitlets that the scan still looks for.
     """
-    bearings = _compute_bearings(reconstruction, positions)
+    bearings = _compute_bearings(reconstruction, center_mm)
     last, last_pose = list(reconstruction.poses.items())[-1]
     scores_deg = {}
     for step, (right, up) in MOVES.items():
