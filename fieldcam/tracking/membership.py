@@ -103,16 +103,6 @@ def _compute_log_density(offsets_mm: F64, covariance_mm2: F64, variances_mm2: F6
     return compute_t_log_density(squared, spread.prod(axis=1), 3)
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Membership:
-    """The probability that each fruitlet belongs to the tagged cluster, and the chosen members."""
-
-    probabilities: F64
-    """(N,)"""
-    is_member: npt.NDArray[np.bool_]
-    """(N,) Those that are probably in one cluster with the likeliest one."""
-
-
 def estimate_membership(
     centers_mm: F64,
     stalks: Sequence[Stalk],
@@ -120,7 +110,7 @@ def estimate_membership(
     prior: TargetPrior,
     log_odds: F64,
     false_positive_log_odds: F64,
-) -> Membership:
+) -> tuple[F64, npt.NDArray[np.bool_]]:
     """Estimate which fruitlets belong to the tagged cluster, by summing over all partitions.
 
     Each subset of the fruitlets is tried as the tagged cluster. Its weight is how well it fits as
@@ -135,6 +125,10 @@ def estimate_membership(
         log_odds: (N,) The evidence, apart from its position, that each is the cluster's.
         false_positive_log_odds: (N,) The evidence, apart from its position, that each is no
             fruitlet.
+
+    Returns:
+        The (N,) probabilities, and the (N,) mask of the fruitlets that are probably in one cluster
+        with the likeliest one.
     """
     variance_mm2 = math.hypot(FRUIT_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
     # Only the fruitlets that are likeliest on their own are candidates, to limit the work.
@@ -181,7 +175,7 @@ def estimate_membership(
     )
     is_member = np.zeros(len(centers_mm), np.bool_)
     is_member[candidates] = with_best @ members > max(with_best.sum(), weight_of_none) / 2
-    return Membership(probabilities.clip(max=1), is_member)
+    return probabilities.clip(max=1), is_member
 
 
 def _compute_group_likelihoods(

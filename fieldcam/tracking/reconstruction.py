@@ -284,7 +284,7 @@ class Reconstruction:
             members = [landmark for landmark in landmarks if landmark in self.stated]
             return {landmark: float(landmark in members) for landmark in landmarks}, members
         is_known_member = [landmark in known_members for landmark in landmarks]
-        membership = estimate_membership(
+        estimates, is_chosen = estimate_membership(
             centers_mm=np.array([landmark.center_mm for landmark in landmarks]),
             stalks=list(self.stalks.values()),
             diameter_mm=median(landmark.diameter_mm for landmark in landmarks),
@@ -292,9 +292,9 @@ class Reconstruction:
             log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, 0.0),
             false_positive_log_odds=self._false_positive_log_odds,
         )
-        probabilities = dict(zip(landmarks, membership.probabilities.tolist(), strict=True))
+        probabilities = dict(zip(landmarks, estimates.tolist(), strict=True))
         members = []
-        for landmark, is_member in zip(landmarks, membership.is_member, strict=True):
+        for landmark, is_member in zip(landmarks, is_chosen, strict=True):
             # A fruit that the operator pointed at is a member, but says nothing about the others.
             if landmark.is_manual or landmark in self.stated:
                 probabilities[landmark] = 1.0
