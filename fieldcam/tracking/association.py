@@ -9,10 +9,12 @@ tag.
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 import numpy as np
 from scipy.special import betaln, expit, gammaln
 
+from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import (
     MANUAL_LOG_ODDS,
     Matching,
@@ -23,6 +25,7 @@ from fieldcam.tracking.alignment import (
     match_points,
 )
 from fieldcam.tracking.appearance import Embeddings, compare_visits
+from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import FALL_PER_VISIT
 from fieldcam.tracking.reconstruction import (
     SIZE_SPREAD_MM,
@@ -30,9 +33,9 @@ from fieldcam.tracking.reconstruction import (
     Reconstruction,
     list_sizes_mm,
 )
-from fieldcam.tracking.tracks import F64
+from fieldcam.tracking.tracks import F64, View
 from fieldcam.tracking.visibility import DETECTION_RATE
-from fieldcam.types import Sighting, TagPose
+from fieldcam.types import DetectionRef, Sighting, TagPose
 
 BENT_SD_MM = 3.8
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
@@ -142,6 +145,41 @@ def match_visit(
     else:
         same_cluster = _compute_same_cluster_probability(matching, predicted, reconstruction)
     return VisitMatching(matching.probabilities, matching.pose, same_cluster)
+
+
+@lru_cache(maxsize=8)
+def match_discarded_pass(
+    discarded: tuple[View, ...], views: tuple[View, ...]
+) -> dict[DetectionRef, DetectionRef]:
+    """Map each detection of a discarded pass to the first one of the same fruit in other views.
+
+    A later caliper sheet names its fruitlets in that pass, and must stay with them. The two passes
+    are matched like two visits without any growth between them. A detection is left out if its
+    match is uncertain, or if the views may show another cluster.
+    """
+    before = fuse_views(discarded)
+    now = fuse_views(views)
+    if not before.target or not now.landmarks:
+        return {}
+    predicted = [
+        ExpectedFruitlet(
+            landmark.center_mm,
+            landmark.covariance_mm2,
+            landmark.sighting,
+            0,
+            0.0,
+            True,
+            landmark.embeddings,
+        )
+        for landmark in before.target
+    ]
+    matching = match_visit(predicted, before.tag, now, days=0, stated={})
+    followed = {}
+    for landmark, probabilities in zip(before.target, matching.probabilities, strict=True):
+        if matching.same_cluster * probabilities.max() >= MIN_MATCH_CONFIDENCE:
+            first = now.landmarks[probabilities.argmax()].refs[0]
+            followed.update(dict.fromkeys(landmark.refs, first))
+    return followed
 
 
 def _compute_redetection_odds(

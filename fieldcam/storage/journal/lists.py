@@ -271,7 +271,7 @@ def _follow_pixels(
     pixels: Pixels, cluster: Cluster, views: Views, scans: list[ScanInput]
 ) -> Pixels:
     """Add a fruit's pixel in each of `scans` that has replaced the pass in which it was named."""
-    from fieldcam.tracking.retakes import match_discarded_pass
+    from fieldcam.tracking.association import match_discarded_pass
 
     for captures in filter(None, _iter_named_passes(cluster, pixels)):
         day = captures[0].day
