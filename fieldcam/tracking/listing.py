@@ -228,7 +228,6 @@ def _list_fruitlet(
         entry_number=today.entry_number,
         is_added=today.made_by is Author.PERSON and today.is_present,
         is_fall_stated=today.made_by is Author.PERSON and not (today.is_present or today.answer),
-        is_gained=today.is_gained,
         found_as=found_as,
         is_circled=today.is_circled,
         source=(today.source or source) if today.diameter_mm else None,

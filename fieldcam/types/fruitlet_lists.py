@@ -152,8 +152,6 @@ class ListedFruitlet:
     """Whether a person put it on the list."""
     is_fall_stated: bool = False
     """Whether a person who confirmed the list said that it fell."""
-    is_gained: bool = False
-    """Whether it is on the tree although an earlier list ruled it out, and nobody accepts it."""
     found_as: int | None = None
     """The number of a fruitlet that was new when this one was lost, and is taken to be this one.
 

@@ -122,8 +122,9 @@ class StoredRow(msgspec.Struct, frozen=True, omit_defaults=True, dict=True):
     """The last four are as in `Sighting`."""
     answer: Answer | None = None
     entry_number: Number | None = None
+    """The last two are as in `ListedFruitlet`."""
     is_gained: bool = False
-    """The last three are as in `ListedFruitlet`."""
+    """Whether it is on the tree although an earlier list ruled it out, and nobody accepts it."""
     is_accepted: bool = False
     """Whether a person accepted it, although an earlier list had ruled it out."""
     judged_after: Presence | None = None
