@@ -28,7 +28,7 @@ FileVersion = tuple[Path, int, int]
 
 @dataclass(frozen=True, slots=True)
 class CalibrationState:
-    """The state of the newest calibration."""
+    """A calibration file, or the reason why there is none."""
 
     stored: StoredFile | None = None
     """The file, or None if there is no usable calibration."""
@@ -37,13 +37,12 @@ class CalibrationState:
     """The serial numbers of the left and right cameras, if the file has them."""
 
 
-class LatestCalibration:
-    """The data folder's newest calibration, checked again for each capture. Thread-safe."""
+class CameraCalibration:
+    """The calibration that new captures are stored with. In this class, it never changes."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, state: CalibrationState) -> None:
         self._store = store
-        self._version: FileVersion | None = None
-        self._state = CalibrationState(problem=UNCALIBRATED_MESSAGE)
+        self._state = state
 
     @property
     def stored(self) -> StoredFile | None:
@@ -74,7 +73,7 @@ class LatestCalibration:
         )
 
     def attach_to(self, saved: SavedCapture) -> SavedCapture | None:
-        """Return the capture with a calibration: its own if it has one, or else the newest.
+        """Return the capture with a calibration: its own if it has one, or else this one.
 
         Return None if it has none and no usable calibration exists yet.
         """
@@ -82,6 +81,17 @@ class LatestCalibration:
             return saved
         file = self.file
         return None if file is None else replace(saved, calibration=file)
+
+    def _refresh(self) -> CalibrationState:
+        return self._state
+
+
+class LatestCalibration(CameraCalibration):
+    """The data folder's newest calibration, checked again for each capture. Thread-safe."""
+
+    def __init__(self, store: Store) -> None:
+        super().__init__(store, CalibrationState(problem=UNCALIBRATED_MESSAGE))
+        self._version: FileVersion | None = None
 
     def _refresh(self) -> CalibrationState:
         """Return the calibration state, reloading it if the newest file has changed."""
@@ -108,35 +118,11 @@ class LatestCalibration:
         return CalibrationState(self._store.save_calibration(content), serials=serials)
 
 
-@dataclass(frozen=True, slots=True)
-class FixedCalibration:
-    """A calibration that is known in advance, such as that of a simulated camera."""
+def store_fixed_calibration(store: Store, camera: Calibration | Path) -> CameraCalibration | None:
+    """Copy a calibration that is known in advance, as a value or a file, into the data folder.
 
-    stored: StoredFile
-    file: Path
-    problem: str = ""
-
-    def check_serials(self, serials: tuple[str, str]) -> str:
-        """Return "" (no warning) for any serials, because this calibration fits any camera."""
-        return ""
-
-    def attach_to(self, saved: SavedCapture) -> SavedCapture:
-        """Add this calibration to a capture that has none."""
-        return saved if saved.calibration is not None else replace(saved, calibration=self.file)
-
-
-CameraCalibration = LatestCalibration | FixedCalibration
-
-
-def store_fixed_calibration(
-    store: Store, camera: Calibration | Path | None
-) -> FixedCalibration | None:
-    """Copy a calibration, given as a value or a file path, into the data folder.
-
-    Returns the stored calibration, or None if `camera` is None or cannot be read as a single file.
+    Returns the stored calibration, or None if `camera` cannot be read as a single file.
     """
-    if camera is None:
-        return None
     if isinstance(camera, Calibration):
         content = format_rectified_calibration(camera)
     else:
@@ -144,8 +130,7 @@ def store_fixed_calibration(
             content = read_untrusted(camera, CALIBRATION)
         except CalibrationError:
             return None
-    stored = store.save_calibration(content)
-    return FixedCalibration(stored, store.objects.path(stored.name))
+    return CameraCalibration(store, CalibrationState(store.save_calibration(content)))
 
 
 def _format_problem(error: FieldcamError) -> str:

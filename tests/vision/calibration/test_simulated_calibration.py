@@ -30,7 +30,6 @@ def test_calibration_is_stored_with_each_capture(tmp_path: Path) -> None:
         completed = known.attach_to(walk.take(walk.visit(), 11))
         assert completed.calibration == store.objects.path(known.stored.name)
         assert known.attach_to(completed) is completed
-        assert store_fixed_calibration(store, CAMERA) == known
-        assert store_fixed_calibration(store, known.file) == known
+        assert store_fixed_calibration(store, CAMERA).stored == known.stored
+        assert store_fixed_calibration(store, known.file).stored == known.stored
         assert store_fixed_calibration(store, tmp_path) is None
-        assert store_fixed_calibration(store, None) is None
