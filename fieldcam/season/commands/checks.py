@@ -13,7 +13,6 @@ from fieldcam._util.text import format_count, format_sd
 from fieldcam.errors import CorruptResultError
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.scan_progress import check_unlocked
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import DetectionRef, cluster_name
@@ -52,6 +51,12 @@ class Pick:
         """Return the pick for a row of a cluster's fruitlet list on a day."""
         refs = row.refs or row.earlier_refs
         return cls(tag_id, day, row.number, refs[0] if refs else None)
+
+
+def check_unlocked(listed: FruitletList) -> None:
+    """Raise CommandRefusedError if a list is confirmed, so that its members must not change."""
+    if listed.is_confirmed:
+        raise CommandRefusedError("This list is confirmed. Reopen it first.")
 
 
 def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:

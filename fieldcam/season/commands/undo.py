@@ -3,8 +3,8 @@
 from collections.abc import Collection, Iterable
 
 from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.captures import exclude_passes
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.scan_progress import exclude_passes
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry

@@ -27,6 +27,7 @@ from fieldcam.camera.autocapture.machine import (
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import FieldcamError
 from fieldcam.season.commands import CommandOutcome
+from fieldcam.season.commands.captures import end_pass
 from fieldcam.season.commands.checks import Pick
 from fieldcam.season.commands.errors import (
     ApprovalRequiredError,
@@ -40,7 +41,6 @@ from fieldcam.season.commands.navigation import (
     plan_shot,
 )
 from fieldcam.season.commands.questions import DateChange, Growth
-from fieldcam.season.commands.scan_progress import end_pass
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
