@@ -10,6 +10,7 @@ from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.season.commands.errors import SetupApprovalError
+from fieldcam.season.commands.route_text import format_labels
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.folder import LOG_NAME
@@ -19,7 +20,6 @@ from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute, Tree
 
 MAX_TAG_SIZE_ERROR = 0.1
 """Printers shrink pages by less."""
-MAX_LISTED_TREES = 6
 
 
 def import_route(
@@ -65,7 +65,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
     successors = _match_renamed_trees(removed, new_trees, season.tree_of, label_of_tag)
     effects = _describe_effect_on_settings(season, removed, successors)
     if effects and not is_approved:
-        warning = f"This route replaces {_format_trees(removed)}."
+        warning = f"This route replaces {format_labels('tree', removed)}."
         raise SetupApprovalError(
             " ".join([warning, *effects]),
             partial(import_route, store, block, route, is_approved=True),
@@ -96,7 +96,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
         counts = (f"{name or 'no treatment'} {count}" for name, count in treatments.items())
         summary.insert(1, f"Trees by treatment: {', '.join(counts)}.")
     if removed:
-        summary += [f"Removed {_format_trees(removed)}.", *effects]
+        summary += [f"Removed {format_labels('tree', removed)}.", *effects]
     if kept_tags:
         summary.append(
             f"Kept {format_count(len(kept_tags), 'measured tag')} that the route does not list."
@@ -171,22 +171,14 @@ def _describe_effect_on_settings(
     unused = [tree for tree in measured if tree not in successors]
     messages = []
     if moved:
-        messages.append(f"Bloom counts and girths are carried over from {_format_trees(moved)}.")
+        messages.append(
+            f"Bloom counts and girths are carried over from {format_labels('tree', moved)}."
+        )
     if unused:
         messages.append(
-            f"The bloom counts and girths of {_format_trees(unused)} are no longer used."
+            f"The bloom counts and girths of {format_labels('tree', unused)} are no longer used."
         )
     return messages
-
-
-def _format_trees(labels: Iterable[str]) -> str:
-    """Format tree labels as in "trees 1, 2 and 5 more", truncating a long list."""
-    names = list(labels)
-    unlisted = len(names) - MAX_LISTED_TREES
-    more = f" and {unlisted} more" if unlisted > 0 else ""
-    noun = "tree" if len(names) == 1 else "trees"
-    listed = ", ".join(names[:MAX_LISTED_TREES])
-    return f"{noun} {listed}{more}"
 
 
 def find_season(store: StoreReader, name: str) -> StoredSeason | None:

@@ -16,7 +16,7 @@ from fieldcam.season.commands.captures import confirm_date
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.navigation import claim_tag, ignore_tag
 from fieldcam.season.commands.questions import DateChange, Growth, Question
-from fieldcam.season.commands.route_text import format_tags
+from fieldcam.season.commands.route_text import format_labels
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.season import Block, Capture
@@ -200,4 +200,4 @@ def _format_photos(photos: list[Capture]) -> str:
     """Count some photos and name their tags, as in "5 photos of tags 9, 10"."""
     tags = list(dict.fromkeys(photo.tag_id for photo in photos if photo.tag_id is not None))
     count = format_count(len(photos), "photo")
-    return f"{count} of {format_tags(tags)}" if tags else count
+    return f"{count} of {format_labels('tag', tags)}" if tags else count
