@@ -69,8 +69,7 @@ def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
         CommandRefusedError: If the fruitlet is no longer listed, its scan was skipped, or a photo
             of that scan is being taken.
     """
-    if (pick.tag_id, pick.day) == (visit.now.tag_id, visit.now.day):
-        visit.check_not_exposing()
+    visit.check_not_exposing(pick.tag_id, pick.day)
     if visit.now.season.get_scan(pick.tag_id, pick.day).is_skipped:
         raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     listed = visit.now.season.load_list(pick.tag_id, pick.day)
@@ -337,13 +336,12 @@ def format_numbers(rows: Sequence[ListedFruitlet]) -> str:
 
 def _open_current(visit: OpenVisit, shown: ShownList | Pick) -> "EditableList":
     """Return a scan's list as it is now, or raise CommandRefusedError if it cannot be checked."""
-    now = visit.now
-    if (shown.tag_id, shown.day) == (now.tag_id, now.day):
-        visit.check_not_exposing()
-    listed = now.season.load_list(shown.tag_id, shown.day)
+    season = visit.now.season
+    visit.check_not_exposing(shown.tag_id, shown.day)
+    listed = season.load_list(shown.tag_id, shown.day)
     if not listed.used:
         raise CommandRefusedError("This cluster has no usable photo. Circle it first.")
-    if now.season.get_scan(shown.tag_id, shown.day).is_analyzing:
+    if season.get_scan(shown.tag_id, shown.day).is_analyzing:
         raise CommandRefusedError("A photo of this cluster is being analyzed. Wait for its list.")
     return open_list(visit, shown.tag_id, shown.day)
 

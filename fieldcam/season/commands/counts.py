@@ -26,8 +26,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     name = cluster_name(tag_id).capitalize()
     if not 0 <= fruitlets <= events.MAX_COUNTED:
         raise CommandRefusedError(f"A count must be between 0 and {events.MAX_COUNTED}.")
-    if (tag_id, day) == (visit.now.tag_id, visit.now.day):
-        visit.check_not_exposing()
+    visit.check_not_exposing(tag_id, day)
     listed = season.load_list(tag_id, day)
     if scan.has_own_sheet and not listed.used:
         raise CommandRefusedError(f"{name} was measured with calipers, so it needs no count.")

@@ -110,12 +110,12 @@ class OpenVisit(VisitReader):
             raise CommandRefusedError("The date of this visit has changed. Look at it again.")
         return self.id if self.id in visit.ids else visit.ids[0]
 
-    def check_not_exposing(self) -> None:
-        """Raise CommandRefusedError while a photo of the current cluster is being taken.
+    def check_not_exposing(self, tag_id: int | None, day: date) -> None:
+        """Raise CommandRefusedError while a photo of a scan is being taken.
 
         A command might otherwise apply to a photo that the operator has not seen yet.
         """
-        if self.is_exposing:
+        if self.is_exposing and (tag_id, day) == (self.now.tag_id, self.now.day):
             raise CommandRefusedError(
                 "A photo of this cluster is being taken. Wait until it appears."
             )
@@ -127,7 +127,7 @@ class OpenVisit(VisitReader):
 
     def require_capture(self) -> Capture:
         """Return the capture that the Walk screen shows, or raise CommandRefusedError."""
-        self.check_not_exposing()
+        self.check_not_exposing(self.now.tag_id, self.now.day)
         if (capture := self.now.last_capture) is None:
             raise CommandRefusedError("This cluster has no photo yet.")
         return capture
