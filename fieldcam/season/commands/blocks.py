@@ -187,15 +187,10 @@ def find_season(store: StoreReader, name: str) -> StoredSeason | None:
     return None if block is None else store.load_season(block.id)
 
 
-def get_visit_days(store: StoreReader, name: str) -> set[date]:
-    """Return the dates of a named block's visits. A new block has none."""
-    season = find_season(store, name)
-    return set(season.visits) if season else set()
-
-
 def check_season(store: StoreReader, name: str, days: Iterable[date]) -> None:
     """Raise InputError if any of `days` is more than a season from all of a block's visits."""
-    visit_days = get_visit_days(store, name)
+    season = find_season(store, name)
+    visit_days = set(season.visits) if season else set()
     for day in sorted(days):
         if is_out_of_season(day, visit_days):
             last = max(visit_days)

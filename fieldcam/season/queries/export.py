@@ -69,23 +69,16 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
             with suppress(CorruptResultError):
                 if capture.result:
                     rows += build_detection_rows(season, capture, numbered)
+            instrument = "phone" if capture.taken.is_phone else "camera"
             for row in rows:
                 identity = {"fruitlet": row["number"], "in_target": row["number"] is not None}
-                source = {
-                    "measured_by": row["diameter_mm"]
-                    and ("phone" if capture.taken.is_phone else "camera")
-                }
-                yield (
-                    cells
-                    | row
-                    | identity
-                    | scan_cells.get((row["date"], row["number"]), {})
-                    | source
-                )
+                of_scan = scan_cells.get((row["date"], row["number"]), {})
+                source = {"measured_by": row["diameter_mm"] and instrument}
+                yield cells | row | identity | of_scan | source
             if not rows:
-                yield (cells)
+                yield cells
         if tag_id is not None:
-            yield from (_iter_rows_without_view(season, tag_id, scans))
+            yield from _iter_rows_without_view(season, tag_id, scans)
 
 
 def _iter_rows_without_view(season: StoredSeason, tag_id: int, scans: list[Row]) -> Iterator[Row]:

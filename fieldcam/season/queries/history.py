@@ -3,7 +3,7 @@
 Sizes and counts are those of the fruitlet lists, so the screens show the data behind the forecast.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import date, timedelta
 
@@ -11,7 +11,7 @@ from fieldcam.growth.visits import is_same_visit
 from fieldcam.season.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
-from fieldcam.storage.journal.season import Capture, Correction, Scan, Season
+from fieldcam.storage.journal.season import Correction, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Presence, ScanState, SizeSource, VisitTimes
 from fieldcam.types.fruitlet_lists import FruitletList
@@ -139,29 +139,20 @@ def load_last_scan(season: StoredSeason, tag_id: int, today: date) -> LastScan:
     scans = list_begun_scans(season, tag_id)
     scan = scans[-1] if scans else season.get_scan(tag_id, today)
     listed = season.load_list(tag_id, scan.day)
-    capture = find_fullest_photo(season, [listed]) or next(reversed(scan.captures), None)
+    last_capture = next(reversed(scan.captures), None)
+    capture = season.captures[listed.best_view] if listed.best_view else last_capture
     shown = None if capture is None else DisplayedCapture.load(season, capture)
     comparison = load_comparison(season, tag_id, scan.day, listed)
     has_content = comparison.pairs and (listed.used or listed.count(Presence.SIZED))
     return LastScan(tag_id, scan.day, listed, shown, comparison if has_content else None)
 
 
-def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture | None:
-    """Return the best view of the last of these lists that has views."""
-    for fruitlet_list in reversed(lists):
-        if fruitlet_list.best_view is not None:
-            return season.captures[fruitlet_list.best_view]
-    return None
-
-
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:
     """Load the fullest photo of a cluster's last earlier list with fruit in its views, if any."""
-    lists = season.load_lists(tag_id).by_day
-    earlier = [
-        lists[on] for on in lists if on < day and any(row.refs for row in lists[on].fruitlets)
-    ]
-    capture = find_fullest_photo(season, earlier)
-    return None if capture is None else DisplayedCapture.load(season, capture)
+    for on, listed in reversed(season.load_lists(tag_id).by_day.items()):
+        if on < day and listed.best_view and any(row.refs for row in listed.fruitlets):
+            return DisplayedCapture.load(season, season.captures[listed.best_view])
+    return None
 
 
 def load_sheet_and_photo(
