@@ -40,8 +40,8 @@ class OtherBlocks:
 
     routes: Mapping[Block, frozenset[int]] = field(default_factory=dict)
     """The tags of each block, with the most recently visited block first."""
-    doubts_shared: bool = False
-    """Whether the tags that the open block has too are in doubt, as before a walk's answer."""
+    asks_about_shared: bool = False
+    """Whether the tags that the open block has too need an answer, as before a walk's first."""
 
     @classmethod
     def load(cls, store: Store, own: Block | None, day: date) -> Self:
@@ -60,20 +60,20 @@ class OtherBlocks:
     def list_tags(self, own: Season) -> frozenset[int]:
         """Return the tags that `find_tag` finds."""
         tags = frozenset[int]().union(*self.routes.values())
-        return tags if self.doubts_shared else tags.difference(own.route)
+        return tags if self.asks_about_shared else tags.difference(own.route)
 
     def find_tag(self, tag_id: int | None, own: Season | None) -> ForeignTag | None:
         """Return a tag with its blocks, or None if it can be taken for the open block's."""
         blocks = tuple(block for block, tags in self.routes.items() if tag_id in tags)
         is_shared = own is not None and tag_id in own.route
-        if tag_id is None or not blocks or (is_shared and not self.doubts_shared):
+        if tag_id is None or not blocks or (is_shared and not self.asks_about_shared):
             return None
         return ForeignTag(tag_id, blocks, is_shared)
 
     def exclude_owners(self, tag_ids: Collection[int]) -> Self:
-        """Return the blocks that are still in doubt once some tags are known to be the open one's.
+        """Return the blocks still to ask about once some tags are known to be the open one's.
 
         A block that reuses one number reuses many, so one answer covers all of its tags.
         """
         routes = {block: tags for block, tags in self.routes.items() if tags.isdisjoint(tag_ids)}
-        return replace(self, routes=routes, doubts_shared=not tag_ids)
+        return replace(self, routes=routes, asks_about_shared=not tag_ids)

@@ -1,4 +1,4 @@
-"""The doubts about a walk's day or block, during which nothing is filed."""
+"""The open questions about a walk's day or block, during which nothing is filed."""
 
 from dataclasses import dataclass
 from datetime import date

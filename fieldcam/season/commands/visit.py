@@ -86,8 +86,8 @@ class OpenVisit(VisitReader):
     """The blocks that are in season too."""
 
     @property
-    def doubted_blocks(self) -> OtherBlocks:
-        """Those whose tags need the operator's answer. Another crew's says nothing about them."""
+    def possible_owners(self) -> OtherBlocks:
+        """The blocks whose tags need this operator's answer, whatever another crew has said."""
         answers = self.now.visit.facts.select(events.BlockConfirmed)
         own = [said for said in answers if said.entry.device in self.now.own_devices]
         return self.other_blocks.exclude_owners([said.event.tag_id for said in own])
@@ -122,7 +122,7 @@ class OpenVisit(VisitReader):
 
     def check_not_foreign(self, tag_id: int | None) -> None:
         """Raise ForeignTagError if the operator must first say which block a tag belongs to."""
-        if (foreign := self.doubted_blocks.find_tag(tag_id, self.now.season)) is not None:
+        if (foreign := self.possible_owners.find_tag(tag_id, self.now.season)) is not None:
             raise ForeignTagError(foreign)
 
     def require_capture(self) -> Capture:

@@ -298,7 +298,7 @@ class LiveWalk:
         outcome = self._store.transact(self._run_unless_in_doubt, command)
         # The operator can walk past another block's tag, but not past a doubt about this block.
         if (tag := self._foreign_tag) is not None:
-            doubt = self._visit.doubted_blocks.find_tag(tag.tag_id, self._visit.now.season)
+            doubt = self._visit.possible_owners.find_tag(tag.tag_id, self._visit.now.season)
             self._foreign_tag = doubt if tag.is_shared else None
         outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
         now = self._visit.now
@@ -394,7 +394,7 @@ class LiveWalk:
                 self._plan_photo(event)
             case AskAboutTag(tag_id):
                 season = self._visit.now.season
-                self._foreign_tag = self._visit.doubted_blocks.find_tag(tag_id, season)
+                self._foreign_tag = self._visit.possible_owners.find_tag(tag_id, season)
             case MoveTo(tag_id):
                 self._foreign_tag = None
                 self._store.transact(follow_aim, self._visit, tag_id)
@@ -444,7 +444,7 @@ class LiveWalk:
         self._handle_capture_events()
         now = self._visit.now
         listed = now.load_list(now.tag_id)
-        machine.foreign_tags = self._visit.doubted_blocks.list_tags(now.season)
+        machine.foreign_tags = self._visit.possible_owners.list_tags(now.season)
         self._capture.update(now.route, now.tag_id, listed, self._list_awaited_tags())
 
     def _list_awaited_tags(self) -> frozenset[int]:

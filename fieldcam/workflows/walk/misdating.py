@@ -26,9 +26,9 @@ MIN_BREAK_S = 6 * 3600.0
 """A pause of this length may be the time between two visits."""
 RESUMED_SCANS = 3
 """A question stops the photos, so an unanswered one is about one of the last few scans."""
-COMPARED_LOOKS = 4
-"""A look is compared with this many before it, because any one may show little or other fruit."""
-Look = tuple[Capture, ...]
+COMPARED_SERIES = 4
+"""A series is compared with this many before it, because any one may show little or other fruit."""
+Series = tuple[Capture, ...]
 """Photos that are certainly of one day: the views of a loop, or else a single one."""
 
 
@@ -73,12 +73,12 @@ class GrowthWatch:
         return min(found, key=lambda growth: growth.first.order, default=None)
 
     def _search(self, season: StoredSeason, scan: Scan) -> Growth | None:
-        looks = _list_looks(scan)
-        for index, later in enumerate(looks):
+        all_series = _list_series(scan)
+        for index, later in enumerate(all_series):
             if not self._is_own(later[0]):
                 continue
-            for earlier in reversed(looks[:index][-COMPARED_LOOKS:]):
-                pair = tuple(tuple(photo.id for photo in look) for look in (earlier, later))
+            for earlier in reversed(all_series[:index][-COMPARED_SERIES:]):
+                pair = tuple(tuple(photo.id for photo in series) for series in (earlier, later))
                 if pair not in self._changes_mm:
                     has_break = bool(self._list_breaks(season, earlier[-1], later[0]))
                     self._changes_mm[pair] = _measure_growth_mm(season, earlier, later, has_break)
@@ -121,7 +121,7 @@ def _find_returns(photos: Sequence[Capture]) -> set[Capture]:
     return returns
 
 
-def _list_looks(scan: Scan) -> list[Look]:
+def _list_series(scan: Scan) -> list[Series]:
     """Return a scan's usable photos, even discarded ones, from the last that an answer covers."""
 
     def identify(photo: Capture) -> object:
@@ -129,26 +129,27 @@ def _list_looks(scan: Scan) -> list[Look]:
         return photo.pass_key if photo.facts.last(events.PassRecorded) else photo.id
 
     usable = [photo for photo in scan.captures if photo.may_be_used and photo.wrong_tag is None]
-    looks = [tuple(photos) for _, photos in groupby(usable, identify)]
+    all_series = [tuple(photos) for _, photos in groupby(usable, identify)]
     for answer in scan.facts.select(events.DateConfirmed):
-        covered = [index for index, look in enumerate(looks) if look[0].precedes(answer.entry)]
-        looks = looks[max(covered, default=0) :]
-    return looks
+        firsts = (series[0] for series in all_series)
+        covered = [index for index, first in enumerate(firsts) if first.precedes(answer.entry)]
+        all_series = all_series[max(covered, default=0) :]
+    return all_series
 
 
 def _measure_growth_mm(
-    season: StoredSeason, earlier: Look, later: Look, has_break: bool
+    season: StoredSeason, earlier: Series, later: Series, has_break: bool
 ) -> float | None:
-    """Return the largest growth between two looks if they are days apart, or else None.
+    """Return the largest growth between two series if they are days apart, or else None.
 
-    Most looks are seconds apart. Without a break between them, two fruitlets must have grown and
+    Most series are seconds apart. Without a break between them, two fruitlets must have grown and
     none shrunk, so that a wrong size or match asks nothing.
     """
     from fieldcam.tracking.fusion import MAX_SIZE_CHANGE_MM, fuse_views, match_reconstructions
 
     before, after = (
-        fuse_views([season.load_view(photo, is_unaided=True) for photo in look])
-        for look in (earlier, later)
+        fuse_views([season.load_view(photo, is_unaided=True) for photo in series])
+        for series in (earlier, later)
     )
     match = match_reconstructions(before, after)
     sizes_mm = [(a.sighting.diameter_mm, b.sighting.diameter_mm) for b, a in match.matches.items()]

@@ -314,7 +314,7 @@ class AnalysisQueue:
         # Only a photo that this visit has just taken without knowing its tag escaped the question.
         now = self.visit.now
         is_new = photo.day == now.day and photo.entry.device in now.own_devices
-        foreign = self.visit.doubted_blocks.find_tag(photo.result.tag_read, before)
+        foreign = self.visit.possible_owners.find_tag(photo.result.tag_read, before)
         if foreign and foreign.is_shared and not (is_new and photo.taken.tag_expected is None):
             return None
         return foreign
