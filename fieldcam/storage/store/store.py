@@ -84,13 +84,13 @@ class StoreReader:
         self._latest: tuple[object, StoredSeason] | None = None
         self._unmerged: list[tuple[Path, VerifiedEntry]] | None = None
 
-    def _list_pending(self) -> list[Entry]:
+    def list_pending(self) -> list[Entry]:
         """Return the entries of the calling thread's open transaction."""
         return []
 
     def load_catalog(self) -> Catalog:
         """Return the list of blocks, and all else that is about the folder as a whole."""
-        return fold_catalog([*self.journal.read(None)[0], *self._list_pending()])
+        return fold_catalog([*self.journal.read(None)[0], *self.list_pending()])
 
     def load_season(self, block: EntryId) -> StoredSeason:
         """Return the season of a block, or of the one that it has been merged into.
@@ -100,7 +100,7 @@ class StoreReader:
         Raises:
             StorageError: If there is no such block.
         """
-        pending = self._list_pending()
+        pending = self.list_pending()
         latest = self._latest
         key = block, self.journal.version, [entry.id for entry in pending]
         if latest is not None and latest[0] == key:
@@ -147,7 +147,7 @@ class StoreReader:
 
     def find_block_of(self, key: EntryId) -> EntryId | None:
         """Return the ID of the block that a visit, a capture or any other entry is part of."""
-        pending = (entry for entry in self._list_pending() if entry.id == key)
+        pending = (entry for entry in self.list_pending() if entry.id == key)
         if (entry := next(pending, None) or self.journal.find(key)) is None:
             raise StorageError(f"There is no record {key} in {self.folder.path}.")
         return entry.block
@@ -250,7 +250,8 @@ class Store(StoreReader):
         with self._write_lock:
             self._close()
 
-    def _list_pending(self) -> list[Entry]:
+    def list_pending(self) -> list[Entry]:
+        """Return what the calling thread's open transaction has appended so far."""
         return [verified.entry for verified in self._pending.get(threading.get_ident(), ())]
 
     def transact(
@@ -325,7 +326,7 @@ class Store(StoreReader):
 
     def _append(self, stated: tuple[events.Event, ...], why: str, at: Moment) -> EntryId:
         first = stated[0]
-        pending = self._list_pending()
+        pending = self.list_pending()
         device = self.identity.device
         is_about_block = first.parent is None or isinstance(first, events.BlockEvent)
         devices = self.journal.list_devices()

@@ -10,7 +10,6 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import takewhile
 from queue import SimpleQueue
 from typing import Concatenate, ParamSpec
 
@@ -295,7 +294,7 @@ class LiveWalk:
         which was meant for the cluster that they left.
         """
         before = self._visit.now.location
-        outcome = self._store.transact(self._run_unless_in_doubt, command)
+        outcome = self._store.transact(self._run_unless_unanswered, command)
         # The operator can walk past another block's tag, but not past a doubt about this block.
         if (tag := self._foreign_tag) is not None:
             doubt = self._visit.possible_owners.find_tag(tag.tag_id, self._visit.now.season)
@@ -315,19 +314,16 @@ class LiveWalk:
             )
         return outcome.message
 
-    def _run_unless_in_doubt(
+    def _run_unless_unanswered(
         self, command: Callable[[], str | CommandOutcome]
     ) -> str | CommandOutcome:
         """Run a command, and raise an error if it adds to a scan while a question is open.
 
         A correction of a list is about photos that are already filed, and so is allowed.
         """
-        known = self._visit.now.season.entries[-1].logical_time
         outcome = command()
-        now = self._visit.now
-        new = takewhile(lambda entry: entry.logical_time > known, reversed(now.season.entries))
-        for event in (event for entry in new for event in entry.events):
-            if isinstance(event, _FILED) and event.visit in now.visit.ids:
+        for event in (event for entry in self._store.list_pending() for event in entry.events):
+            if isinstance(event, _FILED) and event.visit in self._visit.now.visit.ids:
                 self._check_date_is_sure()
                 self._visit.check_not_foreign(event.tag_id)
         return outcome
