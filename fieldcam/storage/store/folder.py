@@ -86,8 +86,13 @@ class Objects:
 
     def iter_paths(self) -> Iterator[Path]:
         """Iterate over all objects, skipping temporary and unrelated files."""
-        found = self.folder.glob("objects/*/*")
-        return (path for path in found if path.parent.name == path.name[:2] and path.is_file())
+        return map(self.path, self.iter_names())
+
+    def iter_names(self) -> Iterator[str]:
+        """Iterate over the names of `iter_paths`, which is several times faster."""
+        for folder in self.folder.glob("objects/*"):
+            with suppress(NotADirectoryError, PermissionError), os.scandir(folder) as files:
+                yield from (f.name for f in files if f.name[:2] == folder.name and f.is_file())
 
     def is_intact(self, name: str) -> bool:
         """Return whether the file exists and matches its hash."""

@@ -83,7 +83,7 @@ class VerifiedEntry(NamedTuple):
 
 def is_image(name: str) -> bool:
     """Return whether a stored file is an image, rather than a calibration or a result."""
-    return Path(name).suffix not in (CALIBRATION_SUFFIX, RESULT_SUFFIX)
+    return not name.endswith((CALIBRATION_SUFFIX, RESULT_SUFFIX))
 
 
 class NeededFile(NamedTuple):
@@ -245,6 +245,24 @@ class Journal:
         """Return the files that the entries need, once for each entry, newest first."""
         sql = f"SELECT * FROM files WHERE name NOT IN ({_REPLACED_FILES}) ORDER BY rowid DESC"
         return [NeededFile(**row) for row in self.query(sql)]
+
+    def list_sizes(self, device: EntryId, first: int, last: int) -> dict[str, int]:
+        """Return the size by name of each file that a range of a device's entries needs."""
+        sql = (
+            "SELECT name, bytes FROM files WHERE device = ? AND seq BETWEEN ? AND ?"
+            f" AND name NOT IN ({_REPLACED_FILES})"
+        )
+        return {row["name"]: row["bytes"] for row in self.query(sql, device, first, last)}
+
+    def group_files_of_captures(self) -> Iterator[tuple[EntryId, EntryId, int, list[str]]]:
+        """Yield the ID, device, sequence number and file names of each entry that has an image."""
+        sql = (
+            "SELECT entry, device, seq, group_concat(name) AS names FROM files"
+            f" WHERE name NOT IN ({_REPLACED_FILES}) GROUP BY entry"
+        )
+        for row in self.query(sql):
+            if any(map(is_image, names := row["names"].split(","))):
+                yield row["entry"], row["device"], row["seq"], names
 
     def list_replaced_files(self) -> set[str]:
         """Return the names of the unreadable results that no entry needs any longer."""

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import pairwise
+from operator import itemgetter
 from pathlib import Path
 from typing import Self
 from uuid import UUID
@@ -120,7 +121,7 @@ class SeqRanges:
         """Return whether a (device, sequence number) pair is in the set."""
         device, seq = entry
         ranges = self.ranges.get(device, ())
-        index = bisect_right(ranges, seq, key=lambda span: span[0])
+        index = bisect_right(ranges, seq, key=itemgetter(0))
         return index > 0 and seq <= ranges[index - 1][1]
 
     def find_gaps(self, device: EntryId) -> tuple[tuple[int, int], ...]:

@@ -30,10 +30,10 @@ from fieldcam.storage.store.journal import NeededFile
 from fieldcam.storage.store.recovery import FileFault, FileProblem
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader
-from fieldcam.storage.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
+from fieldcam.storage.sync.layout import LOG_FOLDER, LogName, get_object_path
 from fieldcam.storage.sync.logs import InvalidLogError, ParsedLog, parse_log
 from fieldcam.storage.sync.state import read_kept_logs
-from fieldcam.storage.sync.transport import Transport, get_regular_file_size
+from fieldcam.storage.sync.transport import Transport, find_objects, get_regular_file_size
 from fieldcam.storage.sync.trust import find_retirements
 from fieldcam.storage.sync.verification import record_verified
 from fieldcam.types import EntryId
@@ -281,7 +281,7 @@ def _select_by_size(store: Store, transport: Transport, result: PullResult) -> l
     for file in find_missing_objects(store):
         if file.bytes <= IMAGE.max_bytes:
             expected_sizes.setdefault(get_object_path(file.name), set()).add(file.bytes)
-    sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
+    sizes = find_objects(transport, expected_sizes)
     available = [path for path in expected_sizes if path in sizes]
     matching = [path for path in available if sizes[path] in expected_sizes[path]]
     for path in set(available).difference(matching):

@@ -1,6 +1,6 @@
 """Pushing to a remote: first the files, then the entries that refer to them."""
 
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -10,12 +10,11 @@ from msgspec.structs import replace
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.errors import TargetFullError
-from fieldcam.storage.store.journal import Journal, is_image
+from fieldcam.storage.store.journal import Journal
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader
 from fieldcam.storage.sync.layout import (
     LOG_FOLDER,
-    OBJECT_FOLDER,
     RECEIPT_FOLDER,
     LogName,
     ReceiptName,
@@ -42,6 +41,7 @@ from fieldcam.storage.sync.transport import (
     FolderTransport,
     Prefetcher,
     Transport,
+    find_objects,
     get_regular_file_size,
 )
 from fieldcam.storage.sync.verification import find_unverified, record_verified
@@ -61,16 +61,16 @@ class StoredCapture(NamedTuple):
     seq: int
     files: frozenset[str]
 
+    def is_in(self, entries: SeqRanges, lacking: frozenset[str]) -> bool:
+        """Return whether it is whole in a copy with some entries, which lacks some files."""
+        return (self.device, self.seq) in entries and lacking.isdisjoint(self.files)
+
 
 def list_stored_captures(journal: Journal) -> list[StoredCapture]:
     """Return the captures of all blocks, without reading their entries."""
-    files: dict[tuple[EntryId, EntryId, int], set[str]] = {}
-    for file in journal.list_files():
-        files.setdefault((file.entry, file.device, file.seq), set()).add(file.name)
     return [
-        StoredCapture(*key, frozenset(names))
-        for key, names in files.items()
-        if any(map(is_image, names))
+        StoredCapture(entry, device, seq, frozenset(names))
+        for entry, device, seq, names in journal.group_files_of_captures()
     ]
 
 
@@ -84,7 +84,7 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     own = store.own_devices
     devices = store.journal.list_devices()
     state = load_remote_state(data, target, transport)
-    listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
+    listing = transport.list(LOG_FOLDER, RECEIPT_FOLDER)
     if listing.keys().isdisjoint(state.log_bytes):
         detect_data_kind(transport, target)  # This refuses a remote of format 1.
     # If two machines share a key, a pulled log may have the numbers of unsent entries.
@@ -115,7 +115,7 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
         shares_disk=is_on_same_disk(data, target),
         sent=frozenset(log_bytes),
         log_bytes=log_bytes,
-        lacking=_find_lacking(store.journal, listing, SeqRanges.from_logs(log_bytes)),
+        lacking=_find_lacking(store.journal, transport, SeqRanges.from_logs(log_bytes)),
         receipts=receipts,
         unknown_offices=frozenset(name.office for name in names) - {name.office for name in wanted},
     )
@@ -139,19 +139,24 @@ def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
         save_state(data, state)
 
 
-def _find_lacking(journal: Journal, sizes: Mapping[str, int], sent: SeqRanges) -> frozenset[str]:
-    """Return the files that pushed entries reference but the remote lacks at the right size.
+def _list_sent_files(journal: Journal, sent: SeqRanges) -> dict[str, int]:
+    """Return the size of each file that the `sent` entries need, by its path on a remote."""
+    sizes = {}
+    for device, ranges in sent.ranges.items():
+        for first, last in ranges:
+            sizes |= journal.list_sizes(device, first, last)
+    return {get_object_path(name): size for name, size in sizes.items()}
 
-    `sizes` holds the remote's file sizes by path, and `sent` the sequence numbers of the pushed
-    entries.
-    """
-    if not sent.ranges:
-        return frozenset()
-    return frozenset(
-        file.name
-        for file in journal.list_files()
-        if (file.device, file.seq) in sent and sizes.get(get_object_path(file.name)) != file.bytes
-    )
+
+def _find_lacking(journal: Journal, transport: Transport, sent: SeqRanges) -> frozenset[str]:
+    """Return the files that the `sent` entries need, but the remote lacks at the right size."""
+    needed = _list_sent_files(journal, sent)
+    sizes = find_objects(transport, needed)
+    return _to_names(path for path, size in needed.items() if sizes.get(path) != size)
+
+
+def _to_names(paths: Iterable[str]) -> frozenset[str]:
+    return frozenset(path.rpartition("/")[2] for path in paths)
 
 
 class PushProgress(NamedTuple):
@@ -183,11 +188,10 @@ def push_folder(
     with TemporaryDirectory() as name:
         state = refresh_remote_state(store, transport, target)
         state = _doubt_unverified(store, transport, state)
-        captures = list_stored_captures(journal)
-        before = _count_complete(captures, state)
+        captures = _list_waiting(journal, state)
         done = 0
         uploaded = set[str]()
-        total = len(captures) - before
+        total = len(captures)
         has_logs = False
         try:
             if isinstance(transport, FolderTransport):
@@ -227,7 +231,7 @@ def push_folder(
                 )
             if has_logs and isinstance(transport, FolderTransport):
                 _quarantine_replaced_logs(transport, state)
-            arrived = _count_complete(captures, state) - before
+            arrived = _count_complete(captures, state)
             yield PushProgress(arrived, arrived)
         except TargetFullError as error:
             needed = _count_remaining_bytes(journal, state, uploaded) / 1e6
@@ -252,30 +256,31 @@ def _quarantine_replaced_logs(transport: FolderTransport, state: RemoteState) ->
 
 def _doubt_unverified(store: StoreReader, transport: Transport, state: RemoteState) -> RemoteState:
     """Count a remote's unverified objects as lacking, so that a push reads or replaces them."""
-    sent = state.seqs
-    files = (file for file in store.journal.list_files() if (file.device, file.seq) in sent)
-    names = {get_object_path(file.name): file.name for file in files}
-    unverified = find_unverified(store.folder.path, transport, names)
-    return replace(state, lacking=state.lacking.union(names[path] for path in unverified))
+    needed = _list_sent_files(store.journal, state.seqs)
+    unverified = find_unverified(store.folder.path, transport, needed)
+    return replace(state, lacking=state.lacking | _to_names(unverified))
 
 
-def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> set[str]:
+def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> frozenset[str]:
     """Return the objects whose remote size differs. Some remotes never overwrite a file."""
-    sizes = transport.list(OBJECT_FOLDER) if sent else {}
-    return {
-        path.rpartition("/")[2]
-        for path in sent
-        if sizes.get(path) != get_regular_file_size(data / path)
-    }
+    sizes = find_objects(transport, sent)
+    return _to_names(path for path in sent if sizes.get(path) != get_regular_file_size(data / path))
+
+
+def _list_waiting(journal: Journal, state: RemoteState) -> list[StoredCapture]:
+    """Return the captures whose entry or files the remote lacks."""
+    sent = state.seqs
+    whole = {key: ((0, device.last_seq),) for key, device in journal.list_devices().items()}
+    if sent.ranges == whole and not state.lacking:
+        return []  # The timer's usual case must not read every capture.
+    captures = list_stored_captures(journal)
+    return [capture for capture in captures if not capture.is_in(sent, state.lacking)]
 
 
 def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> int:
     """Count the captures whose entry and files are all on the remote."""
     sent = state.seqs
-    return sum(
-        (capture.device, capture.seq) in sent and state.lacking.isdisjoint(capture.files)
-        for capture in captures
-    )
+    return sum(capture.is_in(sent, state.lacking) for capture in captures)
 
 
 def _count_remaining_bytes(journal: Journal, state: RemoteState, uploaded: set[str]) -> int:
@@ -294,8 +299,7 @@ def _iter_batches(
 ) -> Iterator[_Batch]:
     """Yield the objects that must be pushed again, then the new logs."""
     if state.lacking:
-        whole = replace(state, lacking=frozenset())
-        again = _count_complete(captures, whole) - _count_complete(captures, state)
+        again = _count_complete(captures, replace(state, lacking=frozenset()))
         yield _Batch(tuple(state.lacking), again, None)
     replaced = journal.list_replaced_files()
     for log in iter_unsent_logs(journal, kind, state.sent):

@@ -136,7 +136,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     data = store.folder.path
     captures = list_stored_captures(store.journal)
     *earlier, own = store.own_devices or ("",)
-    files = {path.name for path in store.objects.iter_paths()}
+    files = set(store.objects.iter_names())
     local = {capture.id for capture in captures if not any(map(is_image, capture.files - files))}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
@@ -248,6 +248,6 @@ def _find_copied(captures: Sequence[StoredCapture], copies: Iterable[_Copy]) -> 
     for copy in copies:
         numbers = SeqRanges.from_logs(copy.logs)
         for capture in captures:
-            if (capture.device, capture.seq) in numbers and copy.missing.isdisjoint(capture.files):
+            if capture.is_in(numbers, copy.missing):
                 copied.add(capture.id)
     return copied

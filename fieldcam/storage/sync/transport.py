@@ -1,12 +1,14 @@
 """The transport interface, and its implementation for local and mounted folders."""
 
 import errno
+import fnmatch
 import os
 import stat
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import contextmanager, suppress
+from functools import cache
 from itertools import chain, islice
 from pathlib import Path, PurePath
 from time import time
@@ -32,7 +34,13 @@ from fieldcam.errors import (
     StorageFullError,
     TargetFullError,
 )
-from fieldcam.storage.sync.layout import REFUSED_FOLDER, REMOTE_ID_NAME, is_intact, read_folder_id
+from fieldcam.storage.sync.layout import (
+    OBJECT_FOLDER,
+    REFUSED_FOLDER,
+    REMOTE_ID_NAME,
+    is_intact,
+    read_folder_id,
+)
 
 PARALLEL_TRANSFERS = 4
 Item = TypeVar("Item")
@@ -126,6 +134,8 @@ class FolderTransport:
         self.remote_id = read_folder_id(folder)
         """The folder's ID, which is empty until a laptop has pushed to it."""
         self._volume = _identify_volume(folder)
+        self._tidied: set[Path] = set()
+        """The folders whose temporary files were removed. Each may have thousands of photos."""
 
     def ensure_id(self) -> None:
         """Give the folder an ID unless it has one, creating the folder if necessary."""
@@ -140,6 +150,23 @@ class FolderTransport:
             found = chain.from_iterable(self._iter_files(folder) for folder in folders)
             return dict(islice(found, MAX_FILES))
 
+    def find(self, paths: Iterable[str]) -> dict[str, int]:
+        """Return what `list` would say about some paths, without reading the whole folder."""
+
+        @cache
+        def is_linked(folder: str) -> bool:
+            parents = PurePath(folder), PurePath(folder).parent
+            return any((self.folder / parent).is_symlink() for parent in parents)
+
+        sizes = {}
+        with self._access():
+            for path in paths:
+                with suppress(OSError):
+                    status = os.lstat(f"{self.folder}/{path}")
+                    if not is_linked(path.rpartition("/")[0]):
+                        sizes[path] = status.st_size if stat.S_ISREG(status.st_mode) else 0
+        return sizes
+
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
         """Copy files to the folder, yielding each path once it is verified."""
 
@@ -153,11 +180,11 @@ class FolderTransport:
 
         with self._access():
             self._clear_obstacles(paths)
-            yield from _transfer_all(copy, root, self.folder, paths)
+            yield from self._transfer_all(copy, root, self.folder, paths)
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
         """Copy files from the folder, yielding each path once it has arrived."""
-        yield from _transfer_all(_copy_regular_file, self.folder, root, paths)
+        yield from self._transfer_all(_copy_regular_file, self.folder, root, paths)
         self._check_connected()
 
     def write(self, path: str, content: bytes) -> None:
@@ -181,6 +208,34 @@ class FolderTransport:
         with suppress(OSError):
             return time() - (self.folder / path).lstat().st_mtime > STALE_TEMP_FILE_S
         return False
+
+    def _transfer_all(
+        self,
+        transfer: Callable[[Path, Path], bool],
+        source: Path,
+        target: Path,
+        paths: Sequence[str],
+    ) -> Iterator[str]:
+        """Call `transfer` on each relative path in parallel, yielding those that succeed.
+
+        Files go from the folder `source` to the folder `target`. The target folders are flushed to
+        disk at the end.
+        """
+        folders = {(target / path).parent for path in paths}
+        try:
+            for path in {path.rpartition("/")[0]: path for path in paths}.values():
+                _check_inside(target, path)
+            make_folder(*folders)
+            for folder in folders - self._tidied:
+                _remove_stale_temp_files(folder)
+            self._tidied |= folders
+            yield from transfer_in_parallel(
+                lambda path: transfer(source / path, target / path), paths
+            )
+            for folder in folders:
+                system.flush_folder(folder)
+        except OSError as error:
+            raise to_storage_error(target, error) from error
 
     def _clear_obstacles(self, paths: Sequence[str]) -> None:
         """Quarantine any folder where a file belongs, and any file where a folder belongs.
@@ -234,6 +289,16 @@ class FolderTransport:
                 for file in _scan_folder(self.folder / top / folder.name):
                     if not file.name.startswith("."):
                         yield f"{top}/{folder.name}/{file.name}", get_regular_file_size(file)
+
+
+def find_objects(transport: Transport, paths: Collection[str]) -> dict[str, int]:
+    """Return the size of each of these objects that a remote has, and perhaps those of others.
+
+    A drive may hold ten farms, so it is asked for each file. A server is quicker to list them all.
+    """
+    if isinstance(transport, FolderTransport):
+        return transport.find(paths)
+    return transport.list(OBJECT_FOLDER) if paths else {}
 
 
 def _identify_volume(folder: Path) -> int | None:
@@ -299,29 +364,9 @@ def _copy_regular_file(source: Path, target: Path) -> bool:
 
 def _remove_stale_temp_files(folder: Path) -> None:
     """Delete old temporary files. Recent ones may belong to another machine's running copy."""
-    for temp_file in folder.glob(TEMP_FILE_GLOB):
+    # A glob takes several times as long on a full drive.
+    for name in fnmatch.filter(os.listdir(folder), TEMP_FILE_GLOB):  # noqa: PTH208
+        temp_file = folder / name
         with suppress(OSError):
             if time() - temp_file.stat().st_mtime > STALE_TEMP_FILE_S:
                 temp_file.unlink()
-
-
-def _transfer_all(
-    transfer: Callable[[Path, Path], bool], source: Path, target: Path, paths: Sequence[str]
-) -> Iterator[str]:
-    """Call `transfer` on each relative path in parallel, yielding those that succeed.
-
-    Files go from the folder `source` to the folder `target`. The target folders are flushed to disk
-    at the end.
-    """
-    folders = {(target / path).parent for path in paths}
-    try:
-        for path in {path.rpartition("/")[0]: path for path in paths}.values():
-            _check_inside(target, path)
-        make_folder(*folders)
-        for folder in folders:
-            _remove_stale_temp_files(folder)
-        yield from transfer_in_parallel(lambda path: transfer(source / path, target / path), paths)
-        for folder in folders:
-            system.flush_folder(folder)
-    except OSError as error:
-        raise to_storage_error(target, error) from error

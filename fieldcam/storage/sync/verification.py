@@ -4,6 +4,7 @@ Reading a whole season back would take many minutes at each sync. A verified fil
 remembered with its modification time, and read again only if that has changed.
 """
 
+import os
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -49,5 +50,5 @@ def _read_times(transport: FolderTransport, paths: Iterable[str]) -> dict[str, i
     times_ns = {}
     for path in paths:
         with suppress(OSError):
-            times_ns[path] = (transport.folder / path).lstat().st_mtime_ns
+            times_ns[path] = os.lstat(f"{transport.folder}/{path}").st_mtime_ns
     return times_ns

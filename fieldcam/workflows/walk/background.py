@@ -115,7 +115,7 @@ def verify_old_files(
             entry_of_file = {file.name: file.entry for file in store.journal.list_files()}
 
             # Missing files need no hashing, so they are reported first, and together.
-            missing = entry_of_file.keys() - {path.name for path in store.objects.iter_paths()}
+            missing = entry_of_file.keys() - set(store.objects.iter_names())
             problems = []
             for name in sorted(missing):
                 entry = entry_of_file.pop(name)
