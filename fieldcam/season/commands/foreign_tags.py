@@ -11,8 +11,8 @@ from typing import Self
 from fieldcam.errors import InputError
 from fieldcam.season.commands.blocks import is_out_of_season
 from fieldcam.storage.journal.season import Block, Season
+from fieldcam.storage.store.overviews import load_overview
 from fieldcam.storage.store.store import Store
-from fieldcam.storage.store.tables import load_route
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,9 +52,9 @@ class OtherBlocks:
             is_old = 0 < block.season < day.year - 1
             if (own and block.id == own.id) or is_old:
                 continue
-            tags, visit_days = load_route(store, block)
-            if not is_out_of_season(day, visit_days):
-                routes[block] = frozenset(tags)
+            overview = load_overview(store, block)
+            if not is_out_of_season(day, overview.days):
+                routes[block] = frozenset(overview.route)
         return cls(routes)
 
     def list_tags(self, own: Season) -> frozenset[int]:

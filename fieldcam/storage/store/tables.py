@@ -5,22 +5,21 @@
 
 import logging
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import date
-from functools import cache
-from hashlib import sha256
-from importlib.resources import files
 from pathlib import Path
 
 import msgspec
 from sqlite_utils import Database
 
-from fieldcam.errors import CorruptResultError, FieldcamError, StorageError
+from fieldcam.errors import CorruptResultError, FieldcamError
 from fieldcam.formats.output import round_optional
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Block, Capture, Visit
+from fieldcam.storage.store.overviews import save_overview
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.storage.store.store import Store, StoreReader, open_store
+from fieldcam.storage.store.stamps import compute_stamp, hash_with_code
+from fieldcam.storage.store.store import Store, open_store
 from fieldcam.types import Action, DataKind, DetectionRef
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.types.serialization import dump_json
@@ -29,7 +28,6 @@ LIST_SEPARATOR = "; "
 """The separator between several values in one cell."""
 
 Row = dict[str, object]
-_StampedRoute = tuple[str, tuple[int, ...], tuple[date, ...]]
 
 
 def _declare(**columns: type) -> dict[str, type]:
@@ -63,7 +61,6 @@ TABLES = {
     ),
 }  # fmt: skip
 """The columns of each table. `block_id` tells apart blocks that have the same name."""
-_ROUTE_KEY = "route of {}"
 _FORGET_STAMPS = "DELETE FROM progress WHERE name NOT IN ('log_bytes', 'cut_after')"
 """The other rows of that table are the journal's."""
 _LISTS = {"block_id": str, "tag": int, "rows_key": str}
@@ -216,9 +213,9 @@ def update_tables(
         if only not in (None, *block.members):
             continue
         tried = done.get(block.id)
-        if _compute_stamp(store, block) != tried:
+        if compute_stamp(store, block) != tried:
             store.save_lists(store.load_season(block.id), is_canceled=is_canceled)
-        while (stamp := _compute_stamp(store, block)) != tried and not is_canceled():
+        while (stamp := compute_stamp(store, block)) != tried and not is_canceled():
             _update_block(store, block, stamp, is_canceled)
             tried = stamp
 
@@ -229,38 +226,9 @@ def update_tables_at_once(store: Store) -> None:
     store.transact(_prepare, store.database, [block.id for block in blocks])
     done = {row["name"]: row["value"] for row in store.journal.query("SELECT * FROM progress")}
     for block in blocks:
-        if _compute_stamp(store, block) != done.get(block.id):
+        if compute_stamp(store, block) != done.get(block.id):
             store.transact(store.save_lists, store.load_season(block.id))
-            store.transact(_update_block, store, block, _compute_stamp(store, block), bool)
-
-
-def load_route(store: Store, block: Block) -> tuple[tuple[int, ...], tuple[date, ...]]:
-    """Return a block's tags and the days of its visits.
-
-    Folding a season takes half a second, so they are stored here and with the block's tables.
-    """
-    current = _compute_stamp(store, block)
-    sql = "SELECT value FROM progress WHERE name = ?"
-    for row in store.journal.query(sql, _ROUTE_KEY.format(block.id)):
-        with suppress(msgspec.DecodeError):  # Another program may have changed the row.
-            stamp, tags, days = msgspec.json.decode(str(row["value"]), type=_StampedRoute)
-            if stamp == current:
-                return tags, days
-    season = store.load_season(block.id)
-    with suppress(StorageError):  # On a full disk, the next call folds it again.
-        store.transact(_save_route, store, season, current)
-    return season.route, tuple(season.visits)
-
-
-def _save_route(store: Store, season: StoredSeason, stamp: str) -> None:
-    route = msgspec.json.encode((stamp, season.route, tuple(season.visits))).decode()
-    key = _ROUTE_KEY.format(season.block.id)
-    store.database.execute("REPLACE INTO progress VALUES (?, ?)", [key, route])
-
-
-def _compute_stamp(store: StoreReader, block: Block) -> str:
-    versions = [store.journal.get_block_version(member) for member in block.members]
-    return _hash(block, versions, get_code_version())
+            store.transact(_update_block, store, block, compute_stamp(store, block), bool)
 
 
 def _prepare(database: Database, blocks: list[str]) -> None:
@@ -286,7 +254,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
 
     def write_cluster(tag_id: int | None, rows: Mapping[str, list[Row]]) -> bool:
         # Another thread or process may have written newer rows since this season was loaded.
-        if _compute_stamp(store, listed) != stamp:
+        if compute_stamp(store, listed) != stamp:
             return False
         _replace(store.database, rows, "block_id = ? AND tag IS ?", block, tag_id)
         return True
@@ -308,13 +276,13 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
     visits = [_build_visit_row(season, visit) for visit in season.visits.values()]
 
     def finish() -> None:
-        if _compute_stamp(store, listed) != stamp:
+        if compute_stamp(store, listed) != stamp:
             return
         rows = {"visits": visits, "corrections": corrections}
         _replace(store.database, rows, "block_id = ?", block)
         progress = stamp if is_complete else ""
         store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
-        _save_route(store, season, stamp)
+        save_overview(store, season, stamp)
 
     store.transact(finish)
 
@@ -329,7 +297,7 @@ def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[C
             season.get_cluster(tag_id).fruit_names,
         )
     stated = [(c.day, [statement.entry.id for statement in c.facts.statements]) for c in captures]
-    return _hash(season.block, lists, stated, get_code_version())
+    return hash_with_code(season.block, lists, stated)
 
 
 def _build_cluster_rows(
@@ -361,21 +329,6 @@ def _replace(
         database.table(name).delete_where(where, values)
         columns = TABLES.get(name, _LISTS)
         database.table(name).insert_all({key: row.get(key) for key in columns} for row in new)
-
-
-@cache
-def get_code_version() -> str:
-    """Return a hash of the code that makes the tables, which changes between releases too."""
-    package = Path(str(files("fieldcam")))
-    paths = [package / "growth/rates.py", package / "tracking/listing.py", Path(__file__)]
-    for folder in "storage/journal", "storage/journal/old_formats":
-        # Unlike a glob, this fails if the folder has moved.
-        paths += sorted(path for path in (package / folder).iterdir() if path.suffix == ".py")
-    return sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()
-
-
-def _hash(*parts: object) -> str:
-    return sha256(msgspec.json.encode(parts)).hexdigest()
 
 
 @contextmanager

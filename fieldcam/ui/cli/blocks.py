@@ -38,23 +38,25 @@ def format_likely_duplicates(catalog: Catalog) -> Iterator[str]:
 def list_blocks(*, as_json: Json = False, data: DataFolder = None) -> None:
     """List the blocks and likely duplicates."""
     from fieldcam.season.commands.teamwork import find_likely_duplicates
+    from fieldcam.storage.store.overviews import load_overview
 
     with open_data(data) as store:
         catalog = store.load_catalog()
-        blocks = [
-            {
-                "id": season.block.id,
-                "name": season.block.label,
-                "orchard": season.block.orchard,
-                "variety": season.block.variety,
-                "season": season.block.season,
-                "trees": len(season.trees),
-                "clusters": len(season.tree_of),
-                "visits": len(season.visits),
-                "parts": len(season.block.members),
-            }
-            for season in store.iter_seasons()
-        ]
+        overviews = {block: load_overview(store, block) for block in catalog.blocks}
+    blocks = [
+        {
+            "id": block.id,
+            "name": block.label,
+            "orchard": block.orchard,
+            "variety": block.variety,
+            "season": block.season,
+            "trees": overview.trees,
+            "clusters": len(overview.route),
+            "visits": len(overview.days),
+            "parts": len(block.members),
+        }
+        for block, overview in overviews.items()
+    ]
     pairs = [(one.label, other.label) for one, other in find_likely_duplicates(catalog)]
     questions = format_likely_duplicates(catalog)
     columns = "name", "orchard", "variety", "season", "clusters", "visits", "parts"

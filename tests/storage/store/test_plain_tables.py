@@ -37,8 +37,9 @@ from fieldcam.storage.journal.events import (
     TagCorrected,
     VisitRedated,
 )
+from fieldcam.storage.store.overviews import load_overview
 from fieldcam.storage.store.seasons import StoredSeason
-from fieldcam.storage.store.tables import load_route, update_tables
+from fieldcam.storage.store.tables import update_tables
 from fieldcam.tracking import tracker
 from fieldcam.workflows.walk.messages import Done
 
@@ -127,7 +128,7 @@ def test_missing_or_outdated_table_is_rebuilt(walk: StoredWalk, sql: str) -> Non
 def test_another_version_of_the_tracker_rebuilds_the_tables(walk: StoredWalk) -> None:
     before = dump(walk.store)
     walk.store.database.execute("UPDATE fruitlets SET diameter_mm = 1")
-    with patch("fieldcam.storage.store.tables.get_code_version", return_value="next"):
+    with patch("fieldcam.storage.store.stamps.get_code_version", return_value="next"):
         update_tables(walk.store)
     assert dump(walk.store) == before
 
@@ -186,8 +187,8 @@ def test_route_is_read_without_a_fold_until_its_block_changes(tmp_path: Path) ->
         (block,) = store.load_catalog().blocks
         update_tables(store)
         with patch.object(type(store), "load_season", side_effect=AssertionError):
-            assert load_route(store, block) == ((8,), (day,))
+            assert load_overview(store, block)[:2] == ((8,), (day,))
         store.append(events.TagAssigned(block_id, 9, "1"))
-        assert load_route(store, block) == ((8, 9), (day,))
+        assert load_overview(store, block)[:2] == ((8, 9), (day,))
         with patch.object(type(store), "load_season", side_effect=AssertionError):
-            assert load_route(store, block) == ((8, 9), (day,))
+            assert load_overview(store, block)[:2] == ((8, 9), (day,))

@@ -1,0 +1,52 @@
+"""What other blocks and the list of blocks need to know of a block, without folding its season.
+
+A fold takes half a second, so each overview is stored with a stamp of the entries behind it.
+"""
+
+from contextlib import suppress
+from datetime import date
+from typing import NamedTuple
+
+import msgspec
+
+from fieldcam.errors import StorageError
+from fieldcam.storage.journal.season import Block, Season
+from fieldcam.storage.store.stamps import compute_stamp
+from fieldcam.storage.store.store import Store, StoreReader
+
+_KEY = "route of {}"
+
+
+class Overview(NamedTuple):
+    """A block's route, the days of its visits and the number of its trees."""
+
+    route: tuple[int, ...]
+    days: tuple[date, ...]
+    trees: int
+
+
+def load_overview(store: StoreReader, block: Block) -> Overview:
+    """Return a block's overview. An outdated one is stored again if the folder is writable."""
+    current = compute_stamp(store, block)
+    sql = "SELECT value FROM progress WHERE name = ?"
+    for row in store.journal.query(sql, _KEY.format(block.id)):
+        with suppress(msgspec.DecodeError):  # Another program may have changed the row.
+            stamp, overview = msgspec.json.decode(str(row["value"]), type=tuple[str, Overview])
+            if stamp == current:
+                return overview
+    season = store.load_season(block.id)
+    if isinstance(store, Store):
+        with suppress(StorageError):  # On a full disk, the next call folds it again.
+            store.transact(save_overview, store, season, current)
+    return _build_overview(season)
+
+
+def save_overview(store: Store, season: Season, stamp: str) -> None:
+    """Store a season's overview within the open transaction."""
+    value = msgspec.json.encode((stamp, _build_overview(season))).decode()
+    key = _KEY.format(season.block.id)
+    store.database.execute("REPLACE INTO progress VALUES (?, ?)", [key, value])
+
+
+def _build_overview(season: Season) -> Overview:
+    return Overview(season.route, tuple(season.visits), len(season.trees))
