@@ -88,7 +88,7 @@ class Block:
         answers: Mapping[str, str] | None = None,
         associate: str | None = None,
         same_day: str | None = None,
-        photos: bool = False,
+        photos: bool | int = False,
         progress: Progress | None = None,
         as_of: Day | None = None,
     ) -> Forecast:
@@ -106,7 +106,8 @@ class Block:
             associate: How to match fruitlets between captures: "geometry" (the default), "paper"
                 or "size-order".
             same_day: How to combine a fruitlet's sizes in the views of a day: "mean" or "larger".
-            photos: Whether `Forecast.to_html` should show a photo of each cluster.
+            photos: Whether `Forecast.to_html` should show a photo of each cluster. A number limits
+                that to so many clusters, beginning with those whose matches are least certain.
             progress: A function that takes an iterable of clusters and its length, and yields the
                 same items while it shows progress.
             as_of: The day whose advice to give, from the visits and sprays up to it.
@@ -119,6 +120,8 @@ class Block:
 
         if not (progress is None or callable(progress)):
             raise InputError(f"progress must be a function or None, not {progress!r}.")
+        if not (isinstance(photos, int) and photos >= 0):
+            raise InputError(f"photos must be True, False or a number of clusters, not {photos!r}.")
         day = None if as_of is None else check_day("as_of", as_of)
         details = forecast_block(
             self._folder.store.load_season(self._id),
@@ -129,7 +132,7 @@ class Block:
             sprays=check_sprays(sprayed, day),
             method=check_choice("associate", associate or Association.GEOMETRY, Association),
             size_rule=None if same_day is None else check_choice("same_day", same_day, SizeRule),
-            with_strips=photos,
+            max_strips=None if photos is True else int(photos),
             progress=progress,
         )
         return Forecast(details)

@@ -33,6 +33,10 @@ VERDICT_CLASSES = {
 }
 """The CSS class for each verdict."""
 CURVES_CAPTION = "Each line is one fruitlet, up to its last size."
+SOME_PHOTOS = (
+    "Clusters with uncertain matches are the first to get photos here. To see any other, choose it"
+    " on the app's Route screen and press C."
+)
 PRINTED_CLUSTERS = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
 
@@ -187,6 +191,7 @@ def _match_section(matches: Sequence[UncertainMatch]) -> Html:
 
 
 def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
+    clusters = sorted(clusters, key=lambda cluster: cluster.strip is None)
     rows = [_cluster_row(cluster) for cluster in clusters]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized"]
     columns = "<<>>>"
@@ -197,7 +202,9 @@ def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
     more = "Only the first clusters are printed. View this page on a screen to see them all."
     rest = element("p", more, "paper") if len(rows) > PRINTED_CLUSTERS else ""
     listed = element("div", table(head, rows, columns), "first-on-paper")
-    return section("Clusters", rest, listed)
+    has_some_photos = bool(clusters) and clusters[0].strip and not clusters[-1].strip
+    about = element("p", SOME_PHOTOS, "quiet") if has_some_photos else ""
+    return section("Clusters", about, rest, listed)
 
 
 def _cluster_row(cluster: ClusterSummary) -> list[str]:

@@ -51,6 +51,8 @@ class CropVerdict(StrEnum):
     TOO_FEW = "too_few"
 
 
+REPORTED_STRIPS = 6
+"""The clusters that a report shows in photos. Each takes 0.1 s, and a page prints this many."""
 _VERDICTS = {
     RecommendationCode.THIN_AGAIN: CropVerdict.TOO_MANY,
     RecommendationCode.HAND_THIN: CropVerdict.TOO_MANY,

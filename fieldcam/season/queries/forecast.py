@@ -6,6 +6,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from dataclasses import replace
 from datetime import date
 from functools import partial
+from itertools import islice
 from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
@@ -13,12 +14,12 @@ from fieldcam._util.paths import get_documents_folder
 from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import plan_crop, plan_trees
-from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.forecast import compute_forecast, find_uncertain_matches
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
-from fieldcam.report.summary import ForecastSummary, summarize_forecast
+from fieldcam.report.summary import REPORTED_STRIPS, ForecastSummary, summarize_forecast
 from fieldcam.report.trials import TrialSummary, find_control, summarize_trial
 from fieldcam.season.queries.imported import restore_table
 from fieldcam.storage.journal import events
@@ -45,7 +46,7 @@ def forecast_block(
     sprays: Sequence[SprayRecord] | None = None,
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
-    with_strips: bool = False,
+    max_strips: int | None = 0,
     progress: Progress | None = None,
 ) -> ForecastSummary:
     """Compute a block's forecast from its fruitlet lists, with all warnings about its data.
@@ -59,7 +60,8 @@ def forecast_block(
         sprays: All sprays other than the stored ones, or None if the user has not said.
         method: How to match fruitlets. Only the default's lists are cached.
         size_rule: Which of a day's sizes to use; by default, the method's own rule.
-        with_strips: Whether to render each cluster's strip, which reads its photos.
+        max_strips: The most clusters whose strips are rendered, or None for all. Those with the
+            least certain matches come first.
         progress: Shows the progress of tracking, which takes nearly all the time.
 
     Raises:
@@ -84,10 +86,13 @@ def forecast_block(
     report = replace(report, problems=problems)
     trees = compute_tree_forecasts(report.forecast, plan_trees(record, season.get_settings()))
     strips = None
-    if with_strips:
-        from fieldcam.season.queries.strips import render_strips
+    if max_strips != 0:
+        from fieldcam.season.queries.strips import iter_strips
 
-        strips = render_strips(season, clusters, report.forecast.end.days[-1])
+        uncertain = (match.tag_id for match in find_uncertain_matches(report.forecast))
+        ranked = {tag_id: clusters[tag_id] for tag_id in (*uncertain, *clusters)}
+        rendered = iter_strips(season, ranked, report.forecast.end.days[-1])
+        strips = dict(islice(rendered, max_strips))
     return summarize_forecast(
         report, tuple(_iter_notes(season)), season.is_simulated, trees, strips
     )
@@ -107,7 +112,7 @@ def _get_only_group(season: StoredSeason) -> Group:
 def forecast_treatments(
     season: StoredSeason,
     assumptions: Assumptions = NO_ASSUMPTIONS,
-    with_strips: bool = False,
+    max_strips: int | None = 0,
     progress: Progress | None = None,
 ) -> TrialSummary:
     """Forecast each group of a block, and compare it with one that is named like a control.
@@ -116,7 +121,7 @@ def forecast_treatments(
         InputError: If no group has a forecast.
     """
     forecast = partial(
-        forecast_block, season, assumptions=assumptions, with_strips=with_strips, progress=progress
+        forecast_block, season, assumptions=assumptions, max_strips=max_strips, progress=progress
     )
     forecasters = {group: partial(forecast, group=group) for group in season.groups}
     return summarize_trial(forecasters, find_control(forecasters))
@@ -356,7 +361,7 @@ def write_block_report(
     """
     with open_read_only(data) as store:
         season = store.load_season(block)
-    trial = forecast_treatments(season, assumptions, with_strips=True)
+    trial = forecast_treatments(season, assumptions, max_strips=REPORTED_STRIPS)
     return write_report(get_documents_folder(), trial.name, trial)
 
 

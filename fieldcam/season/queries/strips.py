@@ -3,7 +3,7 @@
 `best_views.py` chooses the views, and `report.strip` draws the cards.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import date
 from functools import lru_cache
@@ -84,11 +84,10 @@ def _to_palette(colors: Mapping[str, str]) -> Palette:
     return Palette(colors["background"], colors["panel"], colors["foreground"])
 
 
-def render_strips(
+def iter_strips(
     season: StoredSeason, clusters: Mapping[int, ClusterLists], until: date
-) -> dict[int, bytes]:
-    """Return by tag a JPEG of the strip of each cluster's last scan with photos, up to a day."""
-    jpegs = {}
+) -> Iterator[tuple[int, bytes]]:
+    """Yield each cluster's tag and a JPEG of the strip of its last scan with photos up to a day."""
     for tag_id, lists in clusters.items():
         days = [
             day
@@ -103,8 +102,7 @@ def render_strips(
         width_px, height_px = PAPER_CARD_PX
         size = PAPER_COLUMNS * width_px, ceil(len(comparison.pairs) / PAPER_COLUMNS) * height_px
         picture, _ = draw_comparison(comparison, size, PAPER_LINE_PX, PAPER_COLORS)
-        jpegs[tag_id] = encode_jpeg(picture)
-    return jpegs
+        yield tag_id, encode_jpeg(picture)
 
 
 def format_remark(row: ListedFruitlet, fruitlet_list: FruitletList) -> str:

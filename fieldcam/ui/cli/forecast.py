@@ -230,6 +230,8 @@ def _open_blocks(
     with_photos: bool,
 ) -> Forecaster:
     """Find the stored blocks, and return the function that forecasts from them."""
+    from fieldcam.report.summary import REPORTED_STRIPS
+
     stored = folder if all_blocks else folder.block(block)
     if isinstance(stored, fieldcam.Block) and block is None:
         announce_default_block(stored.name, len(folder.blocks))
@@ -238,7 +240,7 @@ def _open_blocks(
         stored.compare,
         associate=photos.associate,
         same_day=photos.same_day,
-        photos=with_photos,
+        photos=REPORTED_STRIPS if with_photos else False,
         progress=partial(show_progress, noun="cluster") if is_single else None,
     )
 

@@ -1,6 +1,8 @@
 """`fieldcam forecast` on a stored block, and its HTML report."""
 
 import json
+import re
+from datetime import date
 from pathlib import Path
 
 import pytest
@@ -11,8 +13,10 @@ from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
+import fieldcam
 from export.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.report.wide_table import format_wide_table
 from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import BlockCreated
@@ -150,6 +154,24 @@ def test_report_shows_each_cluster_with_its_photo(
     assert text.count("data:image/jpeg;base64,") == 2
     assert "Fruit set of North" in extract_page_text(text)
     assert "The cluster at tag 12" in text
+
+
+@pytest.mark.parametrize(("photos", "count"), [(False, 0), (1, 1), (True, 2)])
+def test_photos_in_a_report_can_be_limited(field: Path, photos: int, count: int) -> None:
+    with fieldcam.open(field) as data:
+        text = data.block("North").forecast(photos=photos).to_html()
+    assert text.count("data:image/jpeg;base64,") == count
+
+
+def test_uncertain_match_gets_its_photo_first(field: Path, monkeypatch) -> None:
+    match = UncertainMatch(12, None, "1", 0.5, date(2026, 5, 25))
+    monkeypatch.setattr(
+        "fieldcam.season.queries.forecast.find_uncertain_matches", lambda _: [match]
+    )
+    with fieldcam.open(field) as data:
+        text = data.block("North").forecast(photos=1).to_html()
+    assert re.findall(r"The cluster at tag (\d+)", text) == ["12"]
+    assert "To see any other" in extract_page_text(text)
 
 
 def test_report_works_without_image_files(capsys: Capture, field: Path, tmp_path: Path) -> None:
