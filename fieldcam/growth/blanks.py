@@ -164,13 +164,13 @@ def _choose_meaning(
 
 def _was_hanging(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
     own_day = visit.get_day(fruitlet.tag_id)
-    earlier = {seen.presence for day, seen in fruitlet.sightings.items() if day < own_day}
-    return Presence.SIZED in earlier and Presence.FALLEN not in earlier
+    first = fruitlet.first_days
+    return first.get(Presence.SIZED, date.max) < own_day <= first.get(Presence.FALLEN, date.max)
 
 
 def _is_blank(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
-    is_gone = _find_last_size(fruitlet)[0] < visit.get_day(fruitlet.tag_id)
-    return is_gone and visit.sighting(fruitlet) is None
+    is_missing = visit.sighting(fruitlet) is None
+    return is_missing and _find_last_size(fruitlet)[0] < visit.get_day(fruitlet.tag_id)
 
 
 def _find_last_size(fruitlet: FruitletRecord, before: date = date.max) -> tuple[date, float]:

@@ -46,6 +46,8 @@ MIN_JUDGED_CLUSTERS = 20
 """Of the baseline's `MIN_CLUSTERS` or more, at least this many must be measured on both visits."""
 MIN_RATED_PCT = 40
 """If a camera gives fewer of the fruitlets a rate, the crop load is mostly a guess from sizes."""
+MAX_TREND_VISITS = 9
+"""More than a season has. Each costs a whole forecast, so a daily series is thinned out."""
 Between = tuple[date | None, date | None]
 """A day of each of the two visits to compare, or None for the default."""
 
@@ -148,18 +150,27 @@ def compute_growth_report(
     trend = []
     same_baseline = replace(assumptions, baseline=forecast.baseline.first)
     filled, _ = fill_blanks(block, assumptions)
-    for visit in group_visits(filled):
-        if visit.first == forecast.end.first:
+    for day in _choose_trend_days(filled, forecast):
+        if day == forecast.end.first:
             trend.append(forecast)
-        elif visit.first > forecast.baseline.first:
+        else:
             with suppress(InputError):
-                trend.append(compute_forecast(filled, None, visit.first, plan, same_baseline))
+                trend.append(compute_forecast(filled, None, day, plan, same_baseline))
     return GrowthReport(
         recommend(collect_evidence, assumptions),
         tuple(problems),
         forecast,
         tuple(forecast for forecast in trend if forecast.set_pct is not None),
     )
+
+
+def _choose_trend_days(block: BlockRecord, forecast: Forecast) -> list[date]:
+    """Return the days of the visits after the baseline, thinned out evenly if there are many."""
+    days = [visit.first for visit in group_visits(block) if visit.first > forecast.baseline.first]
+    if len(days) <= MAX_TREND_VISITS:
+        return days
+    step = (len(days) - 1) / (MAX_TREND_VISITS - 1)
+    return sorted({forecast.end.first, *(days[round(k * step)] for k in range(MAX_TREND_VISITS))})
 
 
 def _forecast_with_odd_clusters(

@@ -12,7 +12,6 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
-from itertools import combinations
 
 import numpy as np
 
@@ -28,6 +27,8 @@ from fieldcam.growth.reference import SLOW_MM_PER_DAY
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence
 
+COMPARED_VISITS = 4
+"""A visit is compared with this many later ones, because a cluster may have missed some."""
 MIN_SAMPLE = 10
 """Fewer sizes than this do not describe a distribution."""
 FENCE_IQR = 3.0
@@ -115,12 +116,12 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
 
 def find_season_typos(block: BlockRecord) -> list[Typo]:
     """Return the suspect sizes of all visits of a block, each once."""
-    intervals = combinations(group_visits(block), 2)
-    return list(
-        {
-            typo.size: typo for interval in intervals for typo in find_typos(block, *interval)
-        }.values()
-    )
+    visits = group_visits(block)
+    typos = {}
+    for index, start in enumerate(visits):
+        for end in visits[index + 1 : index + 1 + COMPARED_VISITS]:
+            typos |= {typo.size: typo for typo in find_typos(block, start, end)}
+    return list(typos.values())
 
 
 def find_suspect_trees(

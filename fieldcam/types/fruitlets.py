@@ -10,6 +10,7 @@ from collections.abc import Hashable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
+from functools import cached_property
 
 from fieldcam.types.blocks import Tree
 
@@ -70,7 +71,7 @@ class Sighting:
         return self.presence in (Presence.SIZED, Presence.SEEN)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class FruitletRecord:
     """All observations of one fruitlet of a tagged cluster."""
 
@@ -83,6 +84,11 @@ class FruitletRecord:
     def seen_on(self) -> Sequence[tuple[date, Sighting]]:
         """The sightings in date order."""
         return sorted(self.sightings.items(), key=lambda entry: entry[0])
+
+    @cached_property
+    def first_days(self) -> Mapping[Presence, date]:
+        """The first day on which it had each of its states."""
+        return {seen.presence: day for day, seen in reversed(self.seen_on)}
 
 
 def parse_fruit_number(name: str) -> int | None:

@@ -2,7 +2,8 @@
 
 import math
 from dataclasses import replace
-from datetime import date
+from datetime import date, timedelta
+from itertools import pairwise
 
 import pytest
 from hypothesis import given, settings
@@ -33,7 +34,7 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import basis_lines
 from fieldcam.report.summary import summarize_forecast
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 from fieldcam.ui.cli.forecast_text import format_forecast
 
 
@@ -429,3 +430,20 @@ def test_crop_load_is_also_given_per_trunk_area() -> None:
     assert trunk == pytest.approx(4 * math.pi)
     report = compute_growth_report(made_block(fast_ones()), plan=CropPlan(6.5, 100, trunk))
     assert "10.3 fruit per cm² TCSA" in basis_lines(report)
+
+
+def test_trend_of_a_daily_series_is_thinned_out() -> None:
+    days = tuple(date(2026, 5, 1) + timedelta(k) for k in range(30))
+    fruitlets = tuple(
+        FruitletRecord(
+            tag_id,
+            "1",
+            {day: Sighting(Presence.SIZED, 6 + k * tag_id / 40) for k, day in enumerate(days)},
+        )
+        for tag_id in range(1, 21)
+    )
+    visited = dict.fromkeys(days, frozenset(range(1, 21)))
+    block = BlockRecord("Daily", SizeSource.CALIPERS, days, visited, fruitlets)
+    ends = [forecast.end.first for forecast in compute_growth_report(block).trend]
+    assert (len(ends), ends[0], ends[-1]) == (9, days[1], days[-1])
+    assert {(later - earlier).days for earlier, later in pairwise(ends)} == {3, 4}
