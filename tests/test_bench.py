@@ -1,14 +1,17 @@
 """`make bench` fails for a median that is over 20% worse than the base's, or over its limit."""
 
 import math
+import re
 import shutil
 from pathlib import Path
 
 import pytest
 from benchmarks.camera_walk import APP_CPU, LIST, Driver, Loop, compare_loops
-from benchmarks.checkouts import CURRENT, Checkout, extract_commit, measure_by_turns
+from benchmarks.checkouts import CURRENT, ROOT, Checkout, extract_commit, measure_by_turns
 from benchmarks.demo_walk import MEMORY, MEMORY_GROWTH, summarize_memory
 from benchmarks.figures import Figure, Outcome, Run
+from benchmarks.waits.commands import ON_A_FOLDER, ON_SAMPLES, UNTIMED
+from benchmarks.waits.table import find_worst_growth
 
 from fieldcam.errors import InputError
 
@@ -88,3 +91,17 @@ def test_brief_peak_does_not_change_the_growth_of_memory(peak_index: int) -> Non
     run = summarize_memory(samples_mb)
     assert run[MEMORY_GROWTH] == 80
     assert run[MEMORY] == (1150 if peak_index == 1 else 1040)
+
+
+def test_every_command_is_timed_or_said_not_to_be() -> None:
+    reference = (ROOT / "docs/reference/cli.md").read_text()
+    names = re.findall(r"^fieldcam((?: [a-z][a-z-]*)+)", reference, re.MULTILINE)
+    lines = [f" {line} " for line in (*ON_A_FOLDER, *ON_SAMPLES, *UNTIMED)]
+    assert len(names) > 40
+    assert [name for name in names if not any(f"{name} " in line for line in lines)] == []
+
+
+@pytest.mark.parametrize(("farm_s", "has_passed"), [(11.9, True), (12.1, False)])
+def test_a_farm_may_take_twelve_times_a_block(farm_s: float, has_passed: bool) -> None:
+    times_s = {"a": {"block": 1.0, "farm": farm_s}, "b": {"block": 2.0, "farm": 3.0}, "c": {}}
+    assert find_worst_growth("time", times_s).has_passed is has_passed

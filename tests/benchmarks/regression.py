@@ -16,15 +16,16 @@ from benchmarks import camera_walk, demo_walk, farm_season, viewfinder
 from benchmarks.camera_walk import Driver
 from benchmarks.checkouts import Checkout, extract_commit, measure_by_turns
 from benchmarks.figures import Outcome, compare_runs
+from benchmarks.waits.table import measure_waits
 from fieldcam.errors import InputError
 
-PARTS = "pair", "walk", "season", "viewfinder", "memory"
+PARTS = "pair", "walk", "season", "viewfinder", "memory", "waits"
 
 
 def measure_part(
-    part: str, base: Checkout, run_count: int, drivers: Sequence[Driver]
+    part: str, base: Checkout, run_count: int, drivers: Sequence[Driver], folder: Path
 ) -> Iterable[Outcome]:
-    """Measure the figures of one of the `PARTS`. The last two have only fixed limits."""
+    """Measure the figures of one of the `PARTS`."""
     if part == "pair":
         return measure_by_turns(demo_walk.time_pair, base, run_count)
     if part == "walk":
@@ -33,6 +34,8 @@ def measure_part(
         return farm_season.compare_with(base, run_count)
     if part == "viewfinder":
         return compare_runs([viewfinder.measure_page() for _ in range(run_count)])
+    if part == "waits":
+        return measure_waits(base, folder)
     return compare_runs([demo_walk.measure_memory()])
 
 
@@ -42,6 +45,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=3, help="the runs behind each median")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
     parser.add_argument("--cameras", nargs="+", type=Driver, choices=Driver, default=list(Driver))
+    parser.add_argument("--keep", type=Path, help="a folder that keeps the farms for later runs")
     options = parser.parse_args()
     if options.runs < 1:
         parser.error("--runs must be at least 1")
@@ -53,9 +57,10 @@ def main() -> None:
             base = extract_commit(options.base, Path(folder) / "base")
         except InputError as error:
             parser.exit(error.exit_code, f"{error}\n")
+        kept = (options.keep or Path(folder) / "waits").resolve()
         for part in options.only:
             sys.stderr.write(f"Measuring the {part}.\n")
-            for outcome in measure_part(part, base, options.runs, options.cameras):
+            for outcome in measure_part(part, base, options.runs, options.cameras, kept):
                 sys.stdout.write(f"{outcome.format_line()}\n")
                 sys.stdout.flush()
                 has_passed &= outcome.has_passed

@@ -1,0 +1,150 @@
+"""The table of all waits, and the ratios that it must keep.
+
+Times are CPU seconds, which a busy computer hardly changes, and which leave out waiting for a disk.
+"""
+
+import json
+import shutil
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+from benchmarks.checkouts import CURRENT, ROOT, Checkout
+from benchmarks.figures import Figure, Outcome
+from benchmarks.waits import commands
+from benchmarks.waits.commands import Cost, Desk, open_desk, write_route, write_table
+from benchmarks.waits.screens import time_screens
+from fieldcam._util.text import format_table
+from fieldcam.ui.demo.block import VISITS
+
+HERE = Path(__file__).parent
+CLUSTERS = {"demo": 2, "block": 70, "farm": 700}
+BLOCK_NAMES = {"demo": "Hollow", "block": "Block0", "farm": "Block0"}
+RATIOS_TO_BASE = {
+    "block": {commands.REPORT: 0.3, commands.INGEST: 0.3},
+    "farm": {commands.BLOCK_LIST: 0.5, commands.REPEATED_SYNC: 0.5},
+}
+"""The most that these may take of the time of 0.11.0."""
+FULL_DRIVE = Figure("sync to a drive with ten farms, against an empty one", "times", limit=1.3)
+MANY_DATES = Figure("table with 40 dates, against 10, apart from starting", "times", limit=4)
+MAX_GROWTH = 12
+"""The most that ten times the input may take, as a multiple of the time and of the memory."""
+MIN_JUDGED_S = 0.1
+"""A shorter time counts as this, because the clock's steps would decide its ratio."""
+
+
+def prepare_data(checkout: Checkout, size: str, folder: Path) -> Path:
+    """Return a data folder that a version has written. One from an earlier run is kept."""
+    data = folder / size
+    if not data.exists():
+        sys.stderr.write(f"Building the {size} in {folder}.\n")
+        shutil.rmtree(unfinished := folder / "unfinished", ignore_errors=True)
+        folder.mkdir(parents=True, exist_ok=True)
+        if size == "demo":
+            checkout.run_python("-m", "fieldcam", "--data", unfinished, "demo", "--headless")
+        else:
+            demo = prepare_data(checkout, "demo", folder)
+            checkout.run_python(HERE / "farm.py", demo, unfinished, CLUSTERS[size] // 70)
+        unfinished.rename(data)
+    return data
+
+
+def call_api(folder: Path, *arguments: Path) -> dict[str, float]:
+    command = sys.executable, "-P", HERE / "api_calls.py", *arguments
+    return json.loads(subprocess.check_output(command, cwd=folder, env=CURRENT.environment))
+
+
+def measure_season(size: str, folder: Path) -> tuple[dict[str, Cost], dict[str, float]]:
+    """Return the cost of each command on one data folder, and the times of screens and calls."""
+    desk = open_desk(CURRENT, prepare_data(CURRENT, size, folder / "current"), folder / "desk")
+    table = write_table(desk.folder / "table.csv", max(CLUSTERS[size], 14))
+    write_route(desk.folder / "route.csv", CLUSTERS[size])
+    data = desk.folder / "data"
+    times_s = {f"fieldcam.{k}()": s for k, s in call_api(desk.folder, data, table).items()}
+    times_s |= {f"{name} screen": time_s for name, time_s in time_screens(data).items()}
+    return desk.measure(commands.ON_A_FOLDER, table=table.name, block=BLOCK_NAMES[size]), times_s
+
+
+def measure_samples(folder: Path) -> dict[str, float]:
+    """Return the times of the commands and calls that take the examples' sample files."""
+    samples = folder / "samples"
+    shutil.rmtree(samples, ignore_errors=True)
+    shutil.copytree(prepare_data(CURRENT, "demo", folder / "current"), samples / "season")
+    command = sys.executable, "-P", ROOT / "examples/make_sample_data.py"
+    subprocess.run(command, cwd=samples, env=CURRENT.environment, check=True, capture_output=True)
+    costs = Desk(CURRENT, samples).measure(
+        commands.ON_SAMPLES, video=VISITS[0].video, block=BLOCK_NAMES["demo"]
+    )
+    times_s = {f"fieldcam.{name}()": time_s for name, time_s in call_api(samples).items()}
+    return {line: cost.cpu_s for line, cost in costs.items()} | times_s
+
+
+def compare_with_base(base: Checkout, size: str, costs: dict[str, Cost], folder: Path):
+    """Yield the outcomes of the commands that must be faster than in 0.11.0."""
+    desk = open_desk(base, prepare_data(base, size, folder / "base"), folder / "desk")
+    ratios = RATIOS_TO_BASE[size]
+    last = max(map(commands.ON_A_FOLDER.index, ratios))
+    needed = (*ratios, "sync", "--data office")
+    lines = tuple(line for line in commands.ON_A_FOLDER[: last + 1] if line.startswith(needed))
+    base_costs = desk.measure(lines)
+    for line, ratio in ratios.items():
+        figure = Figure(f"{size}: {line}")
+        yield Outcome(figure, [costs[line].cpu_s], [base_costs[line].cpu_s], ratio)
+
+
+def compare_drives(folder: Path) -> Outcome:
+    desk = open_desk(CURRENT, prepare_data(CURRENT, "block", folder / "current"), folder / "desk")
+    commands.fill_drive(desk.folder / "full")
+    empty, full = desk.measure(("sync empty", "sync full")).values()
+    return Outcome(FULL_DRIVE, [full.cpu_s / empty.cpu_s])
+
+
+def compare_date_counts(folder: Path) -> Outcome:
+    """Compare the best of three runs. The time for the smallest table is that of starting."""
+    desk = Desk(CURRENT, folder)
+    times_s = []
+    for cluster_count, date_count in (2, 2), (70, 10), (70, 40):
+        table = write_table(folder / "dates.csv", cluster_count, date_count)
+        times_s.append(min(desk.run(f"forecast {table.name}")[0].cpu_s for _ in range(3)))
+    start_s, few_s, many_s = times_s
+    return Outcome(MANY_DATES, [(many_s - start_s) / (few_s - start_s)])
+
+
+def find_worst_growth(kind: str, values: dict[str, dict[str, float]], floor: float = 0) -> Outcome:
+    """Return the outcome of the row that grows most from a block to a farm."""
+    rows = {name: row for name, row in values.items() if "farm" in row}
+    growth = {name: row["farm"] / max(row["block"], floor) for name, row in rows.items()}
+    worst = max(growth, key=growth.get)
+    figure = Figure(f"{kind} on a farm against a block, worst ({worst})", "times", limit=MAX_GROWTH)
+    return Outcome(figure, [growth[worst]])
+
+
+def measure_waits(base: Checkout, folder: Path) -> list[Outcome]:
+    """Print the table, and return the outcomes. `folder` keeps the data folders for another run."""
+    times_s = defaultdict(dict)
+    peaks_mb = defaultdict(dict)
+    outcomes = []
+    for size in CLUSTERS:
+        costs, others_s = measure_season(size, folder)
+        for line, cost in costs.items():
+            times_s[line][size], peaks_mb[line][size] = cost
+        for name, time_s in others_s.items():
+            times_s[name][size] = time_s
+        if size in RATIOS_TO_BASE:
+            outcomes += compare_with_base(base, size, costs, folder)
+    for name, time_s in measure_samples(folder).items():
+        times_s[name]["demo"] = time_s
+    rows = [
+        [name, *(f"{row[size]:.2f}" if size in row else "" for size in CLUSTERS)]
+        for name, row in times_s.items()
+    ]
+    lines = format_table([["CPU seconds", *CLUSTERS], *rows], "<>>>")
+    sys.stdout.writelines(f"{line}\n" for line in lines)
+    return [
+        *outcomes,
+        compare_drives(folder),
+        compare_date_counts(folder),
+        find_worst_growth("time", times_s, MIN_JUDGED_S),
+        find_worst_growth("memory", peaks_mb),
+    ]
