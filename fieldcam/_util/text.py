@@ -59,6 +59,18 @@ def format_sd(sd_mm: float | None) -> str:
     return "" if sd_mm is None else f" ±{sd_mm:.2f}"
 
 
+def decode_text(content: bytes) -> str:
+    """Decode a text file that a person saved, without its byte order mark.
+
+    Among all encodings, a detector chooses badly for a file that is mostly digits. Latin-1 accepts
+    any bytes, so a binary file is left for its parser to refuse.
+    """
+    from charset_normalizer import from_bytes
+
+    encodings = ["utf_8", "utf_16", "cp1252", "latin_1"]
+    return str(from_bytes(content, cp_isolation=encodings, threshold=math.inf).best())
+
+
 def escape_surrogates(text: str) -> str:
     """Escape the non-UTF-8 bytes of a file name (PEP 383) so that it can be stored."""
     return text.encode("utf-8", "backslashreplace").decode("utf-8")

@@ -24,7 +24,7 @@ from typing import TypeVar
 import msgspec
 
 from fieldcam._util.limits import RIG_FILE, read_untrusted
-from fieldcam._util.text import format_count
+from fieldcam._util.text import decode_text, format_count
 from fieldcam.errors import InputError
 from fieldcam.types import HIGHEST_TAG_ID
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
@@ -435,7 +435,7 @@ def read_rig_serials(folder: Path) -> tuple[str, str] | None:
     if not path.exists():
         return None
     try:
-        serials = msgspec.json.decode(read_untrusted(path, RIG_FILE), type=_Serials)
+        serials = msgspec.json.decode(decode_text(read_untrusted(path, RIG_FILE)), type=_Serials)
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
         raise InputError(
             f"{path} does not contain valid camera serial numbers.",

@@ -7,7 +7,6 @@ camera's file.
 
 from __future__ import annotations
 
-import codecs
 import re
 import struct
 import zlib
@@ -18,6 +17,7 @@ from xml.etree.ElementTree import Element, tostring
 from xml.parsers import expat
 
 from fieldcam._util.limits import FEATURES, MAX_FEATURE_ELEMENTS, MAX_XML_DEPTH, MIB
+from fieldcam._util.text import decode_text
 from fieldcam.errors import FeatureFileError
 
 FILE_START, LIST_START, EMPTY_START = b"PK\x03\x04", b"PK\x01\x02", b"PK\x05\x06"
@@ -29,11 +29,7 @@ _STORED, _DEFLATED = 0, 8
 ASK_MANUFACTURER_HINT = (
     "Ask the manufacturer for the camera's GenICam XML file, and set `feature_file` in camera.toml."
 )
-UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 _DECLARATION = re.compile(r"<\?xml\s[^<>]{0,400}\?>")
-_ENCODING = re.compile(rb"<\?xml\s[^<>]{0,200}?encoding\s{0,9}=\s{0,9}[\"']([-A-Za-z0-9_.]{1,40})")
-_TEXT_CODES = ("utf-8", "ascii", "latin", "iso8859", "cp", "gb", "big5", "shift", "euc", "koi8")
-"""The prefixes of Python's names for ASCII-compatible encodings."""
 _MAX_PREAMBLE = 4000
 """The characters allowed before the XML, where common tools print the camera's name."""
 _CONTROLS = re.compile("[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f\\ufffe\\uffff]")
@@ -157,7 +153,7 @@ def decode_xml(data: bytes) -> str:
 
     Invalid bytes can only affect descriptions, because feature names are ASCII.
     """
-    text = _CONTROLS.sub(" ", _decode_bytes(data))
+    text = _CONTROLS.sub("", decode_text(data.replace(b"\0", b"")))
     declaration = _DECLARATION.search(text, 0, _MAX_PREAMBLE)
     if declaration is not None:
         return text[declaration.end() :].strip()
@@ -168,40 +164,6 @@ def decode_xml(data: bytes) -> str:
 def escape_ampersands(text: str) -> str:
     """Escape stray ampersands and unknown entities."""
     return text if "<![CDATA[" in text else _STRAY_AMPERSAND.sub("&amp;", text)
-
-
-def _decode_bytes(data: bytes) -> str:
-    """Decode XML bytes as UTF-16 if they look like it, or else as declared or as UTF-8."""
-    if data.startswith(UTF16_BOMS):
-        return data.decode("utf-16", errors="replace")
-    if data[:2] in (b"<\0", b"\0<"):
-        return data.decode("utf-16-le" if data[0] else "utf-16-be", errors="replace")
-    declared = _ENCODING.search(data[:_MAX_PREAMBLE])
-    code = "utf-8" if declared is None else declared[1].decode("ascii")
-    try:
-        known = codecs.lookup(code).name
-    except LookupError:
-        known = "utf-8"
-    if not known.startswith(_TEXT_CODES):
-        known = "utf-8"  # For example, UTF-16 declared in a single-byte file.
-    try:
-        return data.decode("utf-8-sig" if known == "utf-8" else known)
-    except UnicodeDecodeError:
-        return data.decode("utf-8-sig", errors=_AS_LATIN_1)
-
-
-def _latin_1(error: UnicodeError) -> tuple[str, int]:
-    """Decode invalid UTF-8 bytes as Latin-1, acting as a `codecs` error handler.
-
-    Return the replacement text and the position at which decoding resumes.
-    """
-    assert isinstance(error, UnicodeDecodeError)
-    bad = error.object[error.start : error.end]
-    return bad.decode("latin-1"), error.end
-
-
-_AS_LATIN_1 = "fieldcam.latin-1"
-codecs.register_error(_AS_LATIN_1, _latin_1)
 
 
 def parse_xml(text: str) -> Element:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from fieldcam._util.limits import CAMERA_SETTINGS, read_untrusted
 from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam._util.text import decode_text
 from fieldcam.errors import CameraSettingsError
 
 FILE_NAME = "camera.toml"
@@ -107,11 +108,12 @@ def settings_paths(data: Path | None) -> tuple[Path, ...]:
 
 def parse_settings(content: bytes, name: str) -> RigSettings:
     """Parse a settings file, using `name` in any CameraSettingsError."""
+    text = decode_text(content)
     try:
-        settings = msgspec.toml.decode(content, type=RigSettings, dec_hook=_decode_path)
+        settings = msgspec.toml.decode(text, type=RigSettings, dec_hook=_decode_path)
     except msgspec.ValidationError as error:
         raise _make_settings_error(name, f"has an invalid setting: {error}") from error
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+    except (msgspec.DecodeError, RecursionError) as error:
         raise _make_settings_error(name, f"is not valid TOML ({error})") from error
     if settings.feature_file is not None:  # A relative path is relative to camera.toml.
         settings = replace(settings, feature_file=Path(name).parent / settings.feature_file)

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import codecs
 import csv
 import re
 import warnings
 import zlib
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence, Set
-from contextlib import closing, suppress
+from contextlib import closing
 from datetime import datetime
 from io import BytesIO
 from itertools import accumulate, chain, islice, repeat
@@ -30,7 +29,7 @@ from fieldcam._util.limits import (
     TABLE,
     read_untrusted,
 )
-from fieldcam._util.text import escape_surrogates
+from fieldcam._util.text import decode_text, escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.formats.output import unescape_formula
 from fieldcam.formats.spreadsheets.formats import (
@@ -60,7 +59,8 @@ if TYPE_CHECKING:
 _SEPARATORS = ";\t,|"
 _SEPARATOR_LINE = re.compile(r"\"?sep=(.)\"?[;,\t]*", re.IGNORECASE)
 """Excel's optional first line that declares the separator."""
-_UTF_16 = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+_NOT_TEXT = re.compile("[\0\x81\x8d\x8f\x90\x9d]")
+"""What binary data, or an encoding other than Windows-1252, is decoded to."""
 WORKBOOK_ERRORS = (
     BadZipFile,
     zlib.error,
@@ -93,7 +93,10 @@ def read_csv_sheet(name: str, data: bytes) -> Sheet:
     """Parse CSV data, raising InputError if it is not text or has a malformed line."""
     if len(data) > MAX_TEXT_BYTES:
         raise make_table_size_error(name, f"more than {MAX_TEXT_BYTES >> 20} MB of text")
-    lines = _decode_text(name, data).splitlines()
+    text = decode_text(data)
+    if _NOT_TEXT.search(text):
+        raise InputError(f"{name} is not UTF-8 text.", "Save it as CSV (UTF-8).")
+    lines = text.splitlines()
     if lines and (declared := _SEPARATOR_LINE.fullmatch(lines[0].strip())):
         separator = declared[1]
         lines[0] = ""
@@ -130,17 +133,6 @@ def _detect_separator(lines: Sequence[str]) -> str:
     if not first:
         return ","
     return max(_SEPARATORS, key=lambda separator: median(line.count(separator) for line in first))
-
-
-def _decode_text(name: str, data: bytes) -> str:
-    """Decode UTF-8, UTF-16 with a byte order mark, or Excel's Windows-1252; or raise InputError."""
-    encodings = ["UTF-16"] if data.startswith(_UTF_16) else ["UTF-8"]
-    if b"\0" not in data:
-        encodings.append("cp1252")
-    for encoding in encodings:
-        with suppress(UnicodeDecodeError):
-            return data.decode(encoding).removeprefix("\ufeff")
-    raise InputError(f"{name} is not {encodings[0]} text.", "Save it as CSV (UTF-8).")
 
 
 def read_xlsx_sheets(name: str, data: bytes) -> list[Sheet]:

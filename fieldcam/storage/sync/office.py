@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
+from fieldcam._util.text import decode_text
 from fieldcam.errors import InputError, StorageError, StorageFullError
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.folder import (
@@ -367,7 +368,7 @@ def build_authorized_line(key: Path, inbox: Path) -> str:
     Raises:
         InputError: If the file is not one public key, or the inbox path cannot be quoted.
     """
-    text = read_untrusted(key, PUBLIC_KEY).decode(errors="replace")
+    text = decode_text(read_untrusted(key, PUBLIC_KEY))
     if "PRIVATE KEY" in text:
         raise InputError(
             f"{key} is a private key, which must stay on its laptop.", f"Use {key}.pub instead."

@@ -69,6 +69,12 @@ def test_invalid_setting_gives_a_one_line_error(text: str, phrase: str) -> None:
     assert caught.value.message.startswith("camera.toml ")
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
+def test_settings_are_read_as_notepad_saves_them(encoding: str) -> None:
+    content = f"# Kamera für Reihe 3{WHOLE}".replace("\n", "\r\n").encode(encoding)
+    assert parse_settings(content, "camera.toml") == parsed(WHOLE)
+
+
 def test_flash_without_a_line_reserves_no_line() -> None:
     found = parsed('strobe_line = ""\nshutter_line = "Line1"\ntrigger = "Line1"')
     assert found.shutter_line == found.trigger == "Line1"

@@ -8,7 +8,6 @@ PyYAML's base loader makes only strings, lists and mappings, so a file cannot ru
 document's size and depth are checked first, so an alias bomb is rejected before it is built.
 """
 
-import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -24,6 +23,7 @@ from fieldcam._util.limits import (
     make_size_error,
     open_untrusted,
 )
+from fieldcam._util.text import decode_text
 from fieldcam.errors import CalibrationError
 from fieldcam.vision.calibration.formats.document import (
     CALIBRATION_NAMES,
@@ -56,9 +56,6 @@ WHOLE = "camera"
 """The key of a document that describes a whole rig or an unspecified camera."""
 TAR_STARTS = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 TAR_MAGIC_AT = 257
-UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
-UTF16_PROBE_BYTES = 64
-"""The number of leading bytes whose zeros are checked to detect UTF-16."""
 AS_YAML = "Save the calibration as .yml."
 AS_OPENCV = "Save M1, D1, M2, D2, R and T in OpenCV's .yml format."
 UNSUPPORTED_FORMATS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
@@ -281,7 +278,7 @@ def _parse_file(path: Path, content: bytes, size_px: tuple[int, int] | None = No
                 f"{path} is {what}, not a supported calibration file.",
                 f"{SUPPORTED_FORMATS} {hint}",
             )
-    text = _decode_text(content)
+    text = decode_text(content)
     if ZED_SECTION.search(text):
         return {WHOLE: convert_factory(parse_zed(path, text), size_px)}
     if is_ost(text):
@@ -297,16 +294,6 @@ def _parse_file(path: Path, content: bytes, size_px: tuple[int, int] | None = No
         return {WHOLE: convert_kalibr(document)}
     document = convert_factory(document, size_px)
     return {WHOLE: CalibrationDocument(path, unwrap_mapping(document.entries))}
-
-
-def _decode_text(content: bytes) -> str:
-    """Decode UTF-8 or UTF-16 (written by PowerShell's `>`), replacing invalid bytes."""
-    if content.startswith(UTF16_BOMS):
-        return content.decode("utf-16", errors="replace")
-    for begin, code in ((1, "utf-16-le"), (0, "utf-16-be")):
-        if content[:UTF16_PROBE_BYTES] and not any(content[begin:UTF16_PROBE_BYTES:2]):
-            return content.decode(code, errors="replace")
-    return content.decode("utf-8-sig", errors="replace")
 
 
 def _key_by_side(path: Path, cameras: Mapping[str, dict[str, Entry]]) -> Documents:
