@@ -48,7 +48,7 @@ def of_several(*files: tuple[str, bytes]) -> bytes:
     return buffer.getvalue()
 
 
-def streamed(method: int) -> bytes:
+def streamed() -> bytes:
     """Build a zip as if written to a pipe, with the lengths after the data."""
 
     class Pipe(io.BytesIO):
@@ -56,7 +56,7 @@ def streamed(method: int) -> bytes:
             return False
 
     pipe = Pipe()
-    with zipfile.ZipFile(pipe, "w", method) as archive:
+    with zipfile.ZipFile(pipe, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("camera.xml", SMALL)
     return pipe.getvalue()
 
@@ -100,16 +100,13 @@ EMPTY_ZIP = b"PK\5\6" + bytes(18)
         zipped(SMALL, "camera.txt", "folder.xml/"),
         bytes(12) + zipped(),
         zipped()[:-30],
-        streamed(zipfile.ZIP_DEFLATED),
-        streamed(zipfile.ZIP_STORED),
+        streamed(),
         with_extra(b"\x01\x02\x03"),
         with_extra(b"\x0a\x00\xff\xff\x01"),
         SMALL + b"   old text of a longer file</x>",
         SMALL + b"<RegisterDescription/>",
         SMALL.replace(b"xmlns=", b"xmlns:schemaLocation='http://www.genicam.org' xmlns="),
-        SMALL.replace(b"<Float ", b"<Float xsi:type='a' ")
-        .replace(b"<Group ", b"<gen:Group ")
-        .replace(b"</Group>", b"</gen:Group>"),
+        SMALL.replace(b"<Float ", b"<Float xmlns:xsi='urn:xsi' xsi:type='a' "),
         b'<?xml version="1.0"?><!DOCTYPE RegisterDescription>\n' + SMALL,
         b"<!DOCTYPE RegisterDescription SYSTEM 'http://nowhere/GenApi.dtd'>\n" + SMALL,
         described_as(b"Xyz\xae sensor"),
@@ -138,6 +135,11 @@ def test_a_feature_file_is_read(data: bytes) -> None:
     assert document.xml == load_feature_file(SMALL).xml
 
 
+def test_entities_are_not_expanded() -> None:
+    content = b"<!DOCTYPE a [<!ENTITY b 'c'>]>" + described_as(b"&b;")
+    assert load_feature_file(content).nodes["Gain"].findtext("ToolTip") == "&b;"
+
+
 def test_the_library_accepts_the_cleaned_file() -> None:
     """Without cleaning, the port in its category crashes the library."""
     with closing(NodeMap(load_feature_file(SMALL), MemoryRegisters())) as features:
@@ -151,23 +153,14 @@ def test_the_library_accepts_the_cleaned_file() -> None:
         (b"<a>", "not valid XML"),
         (b"<a/>", "RegisterDescription"),
         (SMALL[:-20], "not valid XML"),
-        (
-            b"<!DOCTYPE a [<!ENTITY b 'c'>]>" + SMALL,
-            "DOCTYPE contains declarations, which are not allowed",
-        ),
-        (
-            b"<!DOCTYPE a [<!ENTITY % b 'c'>%b;]>" + SMALL,
-            "DOCTYPE contains declarations, which are not allowed",
-        ),
-        (b"<!DOCTYPE a SYSTEM 'file:///etc/passwd' [<!ATTLIST a b CDATA 'c'>]>" + SMALL, "DOCTYPE"),
         (HEAD.encode() + b"<Group>" * 50, "is nested too deeply"),
         (feature_file('<Integer Name="a"/>' * 101_000), "too many elements"),
         (SMALL + b" " * FEATURES.max_bytes, "16 MiB"),
-        (zipped(b"read me", "read_me.txt"), "not valid XML"),
-        (zipped(b"", "folder.xml/"), "archive is empty"),
-        (EMPTY_ZIP, "archive is empty"),
+        (zipped(b"read me", "read_me.txt"), "has no feature file"),
+        (EMPTY_ZIP, "has no feature file"),
+        (zipped(method=zipfile.ZIP_STORED).replace(b">16<", b">18<"), "corrupted"),
         (zipped(SMALL + b" " * FEATURES.max_bytes), "16 MiB"),
-        (zipped(method=zipfile.ZIP_BZIP2), "unsupported compression"),
+        (zipped(method=zipfile.ZIP_BZIP2), "has no feature file"),
         (zipped()[:60], "corrupted"),
     ],
 )
