@@ -71,11 +71,10 @@ PUBLIC_KEY = FileLimits("public key", 16 * 1024)
 
 MAX_PIXELS = 25_000_000
 """Per image. The stereo camera has 1.6 million, and segmenting at this limit takes 2.4 GB."""
-MAX_IMAGE_PARTS = 100_000
-"""PNG chunks or JPEG segments. 10,000 is already unusual."""
+MAX_HEADER_READS = 150_000
+"""A PNG chunk or a JPEG segment takes three or four. 10,000 of those are already unusual."""
 MAX_JPEG_SCANS = 100
 """Each scan is a pass over all pixels. A progressive JPEG has about ten."""
-MAX_PNM_HEADER_BYTES = 4096
 
 MAX_YAML_PARTS = 50_000
 """Scalars, lists and mappings in a calibration file, counting each use of an alias."""

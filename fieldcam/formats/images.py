@@ -133,22 +133,19 @@ def encode_jpeg(image: ImageU8, quality: int) -> bytes:
 
 def _decode_pixels(file: ImageFile) -> ImageU8:
     """Decode a validated file to (H, W, 3) RGB."""
-    if file.header.pixel_offset:
+    if file.suffix in RAW_SUFFIXES:
         return as_rgb(decode_raw(file.content, file.name)).copy()
-    flags = cv2.IMREAD_IGNORE_ORIENTATION
     # OpenCV ignores a request for RGB order when it decodes a 16-bit TIFF.
-    if file.header.bits == 16:
-        flags |= cv2.IMREAD_ANYDEPTH | cv2.IMREAD_COLOR_BGR
-    else:
-        flags |= cv2.IMREAD_COLOR_RGB
+    flags = cv2.IMREAD_IGNORE_ORIENTATION | cv2.IMREAD_ANYDEPTH | cv2.IMREAD_COLOR_BGR
     try:
         decoded = cv2.imdecode(np.frombuffer(file.content, np.uint8), flags)
     except cv2.error:
         decoded = None
-    if decoded is None or decoded.shape != (file.header.height_px, file.header.width_px, 3):
+    if decoded is None or decoded.shape != (*file.size_px[::-1], 3):
         raise ImageReadError(f"{file.name} is corrupted.", "Copy it again.")
-    if file.header.bits == 16:
-        return to_8_bits(np.ascontiguousarray(decoded[..., ::-1], np.uint16))
+    cv2.cvtColor(decoded, cv2.COLOR_BGR2RGB, decoded)
+    if decoded.dtype == np.uint16:
+        return to_8_bits(np.asarray(decoded, np.uint16))
     return np.asarray(decoded, np.uint8)
 
 

@@ -94,29 +94,29 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
     [
         (b"", "is empty"),
         (b"hello, world", "is not a PNG, JPEG, TIFF, PGM or PPM image"),
-        (b"P5", "is corrupted"),
+        (b"P5", "corrupted"),
         (b"P2\n2 2\n255\n1 2 3 4\n", "is not a PNG"),
-        (b"P5\n4 4\n15\n" + bytes(16), "maximum gray level of 15"),
-        (b"P5\n0 4\n255\n", "0 x 4 pixels"),
+        (b"P5\n4 4\n15\n" + bytes(16), "maximum gray level"),
+        (b"P5\n0 4\n255\n", "corrupted"),
         (PNG[:20], "is truncated"),
         (PNG[: len(PNG) // 2], "is truncated"),
         (PNG[:-1], "is truncated"),
         (PNG[:-12], "is truncated"),
-        (PNG[:60] + b"\0\0\0\0" + PNG[64:], "is corrupted"),
+        (PNG[:60] + b"\0\0\0\0" + PNG[64:], "corrupted"),
         (JPEG[: len(JPEG) // 2], "is truncated"),
         (JPEG[:-2], "is truncated"),
         (JPEG[: len(JPEG) // 2] + bytes(len(JPEG) - len(JPEG) // 2), "is truncated"),
         (JPEG[:3], "is truncated"),
-        (b"\xff\xd8\xff\xd9", "is corrupted"),
+        (b"\xff\xd8\xff\xd9", "corrupted"),
         (PPM[:-1], "is truncated"),
-        (encode(".pgm", np.full((4, 4), 999, np.uint16)), "16 bits"),
+        (encode(".pgm", np.full((4, 4), 999, np.uint16)), "Convert it to 8 bits"),
     ],
 )
 def test_unusable_image_gives_a_one_line_error(tmp_path: Path, content: bytes, phrase: str) -> None:
     path = saved(tmp_path, content)
     with pytest.raises(ImageReadError) as refused:
         read_image(path)
-    assert phrase in refused.value.message
+    assert phrase in str(refused.value)
     assert refused.value.message.startswith(str(path)) and refused.value.message.endswith(".")
 
 

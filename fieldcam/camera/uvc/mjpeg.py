@@ -13,14 +13,10 @@ import cv2
 import numpy as np
 
 from fieldcam.errors import ImageReadError
-from fieldcam.formats.images_raw import (
-    JPEG_MARKER,
-    JPEG_SIGNATURE,
-    START_OF_SCAN,
-    validate_image,
-)
+from fieldcam.formats.images_raw import START_OF_IMAGE, START_OF_SCAN, validate_image
 from fieldcam.types import ImageU8
 
+JPEG_MARKER = re.compile(rb"\xff[^\x00\xd0-\xd7\xff]")
 EXTRANEOUS = re.compile(rb"(\d+) extraneous bytes before marker 0x(\w\w)")
 MAX_ALIGNMENT_BYTES = 32
 """Some cameras put a few arbitrary bytes before each marker, and libjpeg adds up several."""
@@ -52,9 +48,9 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
 
 def _remove_header_padding(content: bytes) -> bytes:
     """Return a validated JPEG without the bytes between its header segments."""
-    segments = [JPEG_SIGNATURE]
-    position = len(JPEG_SIGNATURE)
-    while (marker := JPEG_MARKER.search(content, position)) and marker[0][1] != START_OF_SCAN:
+    segments = [START_OF_IMAGE]
+    position = len(START_OF_IMAGE)
+    while (marker := JPEG_MARKER.search(content, position)) and marker[0] != START_OF_SCAN:
         position = marker.end() + int.from_bytes(content[marker.end() : marker.end() + 2])
         segments.append(content[marker.start() : position])
     return b"".join([*segments, content[marker.start() :] if marker else b""])
@@ -66,7 +62,7 @@ def _is_padding(warning: bytes, content: bytes) -> bool:
         return False
     count = int(skipped[1])
     marker = bytes([0xFF, int(skipped[2], 16)])
-    end = content.find(marker, content.find(bytes([0xFF, START_OF_SCAN])))
+    end = content.find(marker, content.find(START_OF_SCAN))
     return count <= MAX_ALIGNMENT_BYTES or len(set(content[end - count : end])) == 1
 
 
