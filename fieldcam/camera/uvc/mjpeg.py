@@ -1,23 +1,22 @@
 """Decoding of a camera's JPEG frames, with a check that no packet was lost.
 
-If packets were lost but the end marker arrived, libjpeg fills the rest with gray and only prints a
-warning. It prints just the first one, and many cameras cause one by padding their intact frames.
+If packets were lost but the end marker arrived, libjpeg fills the rest with gray and only gives a
+warning. It gives just the first one, and many cameras cause one by padding their intact frames.
 """
 
-import os
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import cv2
 import numpy as np
+from simplejpeg import decode_jpeg
 
 from fieldcam.errors import ImageReadError
 from fieldcam.formats.images_raw import START_OF_IMAGE, START_OF_SCAN, validate_image
 from fieldcam.types import ImageU8
 
 JPEG_MARKER = re.compile(rb"\xff[^\x00\xd0-\xd7\xff]")
-EXTRANEOUS = re.compile(rb"(\d+) extraneous bytes before marker 0x(\w\w)")
+JFIF = b"\xff\xe0"
+EXTRANEOUS = re.compile(r"(\d+) extraneous bytes before marker 0x(\w\w)")
 MAX_ALIGNMENT_BYTES = 32
 """Some cameras put a few arbitrary bytes before each marker, and libjpeg adds up several."""
 FILL_LEVEL, FILL_PX = 128, (4, 32)
@@ -29,16 +28,15 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
     try:
         if validate_image(content, "The frame").size_px != size_px:
             return None
-    except ImageReadError:
+        content = _clean_header(content)
+        try:
+            return np.asarray(decode_jpeg(content, strict=True), np.uint8)
+        except ValueError as error:
+            warning = str(error)
+        image = np.asarray(decode_jpeg(content, strict=False), np.uint8)
+    except (ImageReadError, ValueError):
         return None
-    content = _remove_header_padding(content)
-    with _capture_stderr() as printed:
-        decoded = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_COLOR_RGB)
-        warning = os.pread(printed, 1024, 0)
-    if decoded is None:
-        return None
-    image = np.asarray(decoded, np.uint8)
-    if b"Corrupt JPEG" not in warning:
+    if "Corrupt JPEG" not in warning:
         return image
     # Padding hides any later warning, but not the gray fill.
     is_fill = image[::2, ::2, 1] == FILL_LEVEL
@@ -46,17 +44,21 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
     return image if _is_padding(warning, content) and not filled.any() else None
 
 
-def _remove_header_padding(content: bytes) -> bytes:
-    """Return a validated JPEG without the bytes between its header segments."""
+def _clean_header(content: bytes) -> bytes:
+    """Return a validated JPEG without padding between its header segments, or a JFIF version.
+
+    simplejpeg refuses a header for any warning, and some cameras state an unknown version.
+    """
     segments = [START_OF_IMAGE]
     position = len(START_OF_IMAGE)
     while (marker := JPEG_MARKER.search(content, position)) and marker[0] != START_OF_SCAN:
         position = marker.end() + int.from_bytes(content[marker.end() : marker.end() + 2])
-        segments.append(content[marker.start() : position])
+        if marker[0] != JFIF:
+            segments.append(content[marker.start() : position])
     return b"".join([*segments, content[marker.start() :] if marker else b""])
 
 
-def _is_padding(warning: bytes, content: bytes) -> bool:
+def _is_padding(warning: str, content: bytes) -> bool:
     """Return whether libjpeg skipped only padding. After a gap, it may skip image data instead."""
     if (skipped := EXTRANEOUS.search(warning)) is None:
         return False
@@ -64,17 +66,3 @@ def _is_padding(warning: bytes, content: bytes) -> bool:
     marker = bytes([0xFF, int(skipped[2], 16)])
     end = content.find(marker, content.find(START_OF_SCAN))
     return count <= MAX_ALIGNMENT_BYTES or len(set(content[end - count : end])) == 1
-
-
-@contextmanager
-def _capture_stderr() -> Iterator[int]:
-    """Redirect what native libraries print, and yield the descriptor of a file that holds it."""
-    original = os.dup(2)
-    printed = os.memfd_create("stderr")
-    os.dup2(printed, 2)
-    try:
-        yield printed
-    finally:
-        os.dup2(original, 2)
-        os.close(original)
-        os.close(printed)

@@ -13,6 +13,7 @@ SIZE_PX = (1280, 360)
 PADDINGS: dict[str, Callable[[bytes], bytes]] = {
     "none": lambda data: data,
     "header": lambda data: data.replace(b"\xff\xdb", b"\0\0\0\xff\xdb", 1),
+    "version": lambda data: data.replace(b"JFIF\0\1", b"JFIF\0\2", 1),
     "end": lambda data: data[:-2] + bytes(300) + data[-2:],
     "restarts": lambda data: re.sub(rb"\xff[\xd0-\xd7]", lambda m: bytes(6) + m[0], data),
 }
