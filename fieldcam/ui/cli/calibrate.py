@@ -259,11 +259,11 @@ def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> Non
     """Write the calibration board as a PDF to the `--print-board` path."""
     from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.report.documents.calibration import board_report
-    from fieldcam.report.printables import Paper, encode_pdf, make_board_sheet
+    from fieldcam.report.printables import Paper, make_board_sheet
 
     check_new_target(out, ".pdf", "the board is written as PDF")
     paper = Paper[paper_name.upper()]
-    write_target(out, encode_pdf([make_board_sheet(board, paper)], paper))
+    write_target(out, make_board_sheet(board, paper))
     file = {"file": str(out), "paper": paper_name}
     size = f"{board.columns}x{board.rows} squares of {board.square_mm:g} mm"
     count = max(board.columns, board.rows)

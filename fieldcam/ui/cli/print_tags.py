@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -47,13 +48,7 @@ def print_tags(
             and their size is checked against its others.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.report.printables import (
-        CAPTION_MM,
-        Paper,
-        SheetLayout,
-        encode_pdf,
-        make_tag_sheets,
-    )
+    from fieldcam.report.printables import CAPTION_MM, Paper, SheetLayout, make_tag_sheets
     from fieldcam.season.commands.blocks import check_tag_size_change, load_block
     from fieldcam.storage.store.folder import resolve_data_path
 
@@ -71,19 +66,19 @@ def print_tags(
     first, last = min(tags), max(tags)
     captions = {tag_id: places.get(tag_id, "") for tag_id in tags}
     layout = SheetLayout(Paper[paper.upper()], tag_size_mm, CAPTION_MM * any(captions.values()))
-    sheets = make_tag_sheets(captions, layout)
-    write_target(out, encode_pdf(sheets, layout.paper))
+    write_target(out, make_tag_sheets(captions, layout))
+    pages = math.ceil(len(tags) / layout.per_page)
     document = {
         "file": str(out),
         "first": first,
         "last": last,
         "tag_size_mm": layout.tag_size_mm,
         "paper": paper,
-        "pages": len(sheets),
+        "pages": pages,
         "tags_per_page": layout.per_page,
         **({} if block is None else {"block": block}),
     }
-    written = f"Wrote tags {first}-{last} ({format_count(len(sheets), 'page')}) to {out}."
+    written = f"Wrote tags {first}-{last} ({format_count(pages, 'page')}) to {out}."
     emit_either(as_json, document, [written, PRINT_HINT])
     if season is not None and season.captures:
         if check_tag_size_change(tag_size_mm, season):

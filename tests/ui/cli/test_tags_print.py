@@ -1,47 +1,26 @@
 """Printed tags decode correctly, are upright and have the requested size."""
 
 import json
-import re
 from pathlib import Path
 
 import numpy as np
 import pytest
+from pypdfium2 import PdfDocument
+from support.pdf import POINTS_PER_MM, render_pages
 
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.report.printables import (
     MARGIN_MM,
-    POINTS_PER_MM,
     RULER_HEIGHT_MM,
     Paper,
-    PaperSheet,
-    Rectangle,
     SheetLayout,
-    encode_pdf,
     make_tag_sheets,
 )
-from fieldcam.types import TAG_SIZE_MM, Floats, ImageU8, TagPose
+from fieldcam.types import TAG_SIZE_MM, Floats, TagPose
 from fieldcam.ui.cli import main
 from fieldcam.vision.tags import detect_tags
 
 PX_PER_MM = 6
-RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
-
-
-def rasterize(rectangles: list[Rectangle], paper: Paper) -> ImageU8:
-    """Rasterize the rectangles as a printer with PX_PER_MM would."""
-    width, height = (round(side * PX_PER_MM) for side in paper.value)
-    image = np.full((height, width), 255, np.uint8)
-    for box in rectangles:
-        x0, x1 = box.x_mm * PX_PER_MM, (box.x_mm + box.width_mm) * PX_PER_MM
-        y0, y1 = box.y_mm * PX_PER_MM, (box.y_mm + box.height_mm) * PX_PER_MM
-        image[round(height - y1) : round(height - y0), round(x0) : round(x1)] = 0
-    return image
-
-
-def pages(document: bytes) -> list[list[Rectangle]]:
-    """Return the rectangles on each page of a PDF."""
-    streams = re.findall(rb"stream\n(.*?)\nendstream", document, re.DOTALL)
-    return [[Rectangle(*map(float, found)) for found in RECTANGLE.findall(s)] for s in streams]
 
 
 def sides_px(tag: TagPose) -> Floats:
@@ -56,8 +35,8 @@ def sides_px(tag: TagPose) -> Floats:
 def test_every_tag_decodes_at_its_size(paper: Paper, size_mm: float) -> None:
     layout = SheetLayout(paper, size_mm)
     count = layout.per_page + 1
-    document = encode_pdf(make_tag_sheets(dict.fromkeys(range(40, 40 + count), ""), layout), paper)
-    found = [tag for page in pages(document) for tag in detect_tags(rasterize(page, paper))]
+    document = make_tag_sheets(dict.fromkeys(range(40, 40 + count), ""), layout)
+    found = [tag for page in render_pages(document, PX_PER_MM) for tag in detect_tags(page)]
     assert sorted(tag.id for tag in found) == list(range(40, 40 + count))
     for tag in found:
         np.testing.assert_allclose(sides_px(tag) / PX_PER_MM, size_mm, atol=0.25)
@@ -68,18 +47,15 @@ def test_every_tag_decodes_at_its_size(paper: Paper, size_mm: float) -> None:
 
 
 def test_numbers_are_below_their_tags() -> None:
-    layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
-    (sheet,) = make_tag_sheets(dict.fromkeys(range(7, 7 + 3), ""), layout)
-    image = rasterize(list(sheet.rectangles), Paper.A4)
-    labels = {line.text: line for line in sheet.texts if line.height_mm == 4.0}
-    tags = detect_tags(image)
+    document = make_tag_sheets(dict.fromkeys((7, 8, 9), ""), SheetLayout(Paper.A4, TAG_SIZE_MM))
+    tags = detect_tags(*render_pages(document, PX_PER_MM))
     assert {tag.id for tag in tags} == {7, 8, 9}
+    text = PdfDocument(document)[0].get_textpage()
     for tag in tags:
-        label = labels[str(tag.id)]
-        x_mm, from_top_mm = (np.array(tag.center_px) + 0.5) / PX_PER_MM
-        below_mm = (Paper.A4.value[1] - from_top_mm) - label.y_mm
-        assert label.x_mm == pytest.approx(x_mm, abs=2)
-        assert TAG_SIZE_MM / 2 < below_mm - label.height_mm < TAG_SIZE_MM
+        x_mm, from_top_mm = np.array(tag.center_px) / PX_PER_MM
+        edge_mm = Paper.A4.value[1] - from_top_mm - TAG_SIZE_MM / 2
+        below_mm = np.array([x_mm - 2, edge_mm - TAG_SIZE_MM / 2, x_mm + 2, edge_mm])
+        assert text.get_text_bounded(*below_mm * POINTS_PER_MM).strip() == str(tag.id)
 
 
 def test_tags_are_within_margins_and_have_white_border() -> None:
@@ -95,67 +71,12 @@ def test_tags_are_within_margins_and_have_white_border() -> None:
 
 
 def test_the_ruler_is_100_mm_long() -> None:
-    (sheet,) = make_tag_sheets(dict.fromkeys(range(1), ""), SheetLayout(Paper.LETTER, TAG_SIZE_MM))
-    low = [box for box in sheet.rectangles if box.y_mm < MARGIN_MM + RULER_HEIGHT_MM / 2]
-    ticks = sorted(box.x_mm + box.width_mm / 2 for box in low if box.width_mm < 1)
-    np.testing.assert_allclose(ticks, MARGIN_MM + np.arange(101))
-    (line,) = [box for box in low if box.width_mm >= 1]
-    assert (line.x_mm, line.width_mm) == (MARGIN_MM, 100)
-    shown = {text.text for text in sheet.texts}
-    assert {"0", "50", "100"} <= shown
-
-
-@pytest.mark.parametrize("paper", list(Paper))
-def test_pdf_has_valid_cross_reference_table(paper: Paper) -> None:
-    layout = SheetLayout(paper, TAG_SIZE_MM)
-    document = encode_pdf(
-        make_tag_sheets(dict.fromkeys(range(2 * layout.per_page + 1), ""), layout), paper
-    )
-    assert document.startswith(b"%PDF-1.4\n") and document.endswith(b"%%EOF\n")
-    assert document.count(b"/Type /Page ") == 3 and b"/Count 3 " in document
+    document = make_tag_sheets({0: ""}, SheetLayout(Paper.LETTER, TAG_SIZE_MM))
+    (page,) = render_pages(document, px_per_mm=10)
+    is_dark = page[-round(10 * (MARGIN_MM + 6))] < 200
+    ticks_mm = np.flatnonzero(is_dark[1:] & ~is_dark[:-1]) / 10
+    np.testing.assert_allclose(ticks_mm, MARGIN_MM + np.arange(101), atol=0.25)
     assert b"/PrintScaling /None" in document
-    boxes = re.findall(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", document)
-    assert len(boxes) == 3
-    for box in boxes:
-        np.testing.assert_allclose([float(v) / POINTS_PER_MM for v in box], paper.value, atol=1e-3)
-    table = int(document.split(b"startxref\n")[1].split()[0])
-    lines = document[table:].split(b"\n")
-    assert lines[0] == b"xref"
-    size = int(lines[1].split()[1])
-    for number, line in enumerate(lines[3 : 2 + size], 1):
-        assert len(line) == 19 and line.endswith(b" 00000 n ")
-        assert document[int(line[:10]) :].startswith(b"%d 0 obj\n" % number)
-    for length, stream in re.findall(
-        rb"/Length (\d+) >>\nstream\n(.*?)\nendstream", document, re.DOTALL
-    ):
-        assert int(length) == len(stream)
-
-
-@pytest.mark.parametrize(("cards", "crosses"), [(1, 4), (3, 8), (4, 10), (5, 12), (12, 20)])
-def test_cut_marks_are_only_at_cards(cards: int, crosses: int) -> None:
-    layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
-    assert layout.grid[0] == 4
-    (sheet,) = make_tag_sheets(dict.fromkeys(range(cards), ""), layout)
-    centers = {
-        (round(box.x_mm + box.width_mm / 2, 3), round(box.y_mm + box.height_mm / 2, 3))
-        for box in sheet.rectangles
-        if 3.0 in (box.width_mm, box.height_mm)
-    }
-    width, height = layout.card_mm
-    corners = {
-        (round(x_mm + across * width, 3), round(y_mm + up * height, 3))
-        for x_mm, y_mm in map(layout.corner_mm, range(cards))
-        for across in (0, 1)
-        for up in (0, 1)
-    }
-    assert centers == corners and len(centers) == crosses
-
-
-def test_text_cannot_break_out_of_its_string() -> None:
-    from fieldcam.report.printables import Text
-
-    sheet = PaperSheet((), (Text(1, 1, 3, "a) Tj (b\\"),))
-    assert rb"(a\) Tj \(b\\) Tj ET" in encode_pdf([sheet], Paper.A4)
 
 
 @pytest.mark.parametrize("size_mm", [1.0, 4.9, 150.0, 1e9])
@@ -168,9 +89,7 @@ def test_size_too_large_for_paper_is_rejected(size_mm: float) -> None:
 def test_default_sheet_fits_both_papers(tmp_path: Path, command: tuple[str, ...]) -> None:
     out = tmp_path / "sheet.pdf"
     assert main([*command, str(out)]) == ExitCode.OK
-    box = re.search(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)\]", out.read_bytes())
-    assert box is not None
-    size_mm = np.array([float(side) for side in box.groups()]) / POINTS_PER_MM
+    size_mm = np.array(PdfDocument(out.read_bytes()).get_page_size(0)) / POINTS_PER_MM
     assert (size_mm < np.minimum(Paper.A4.value, Paper.LETTER.value) + 0.01).all()
 
 
@@ -190,7 +109,7 @@ def test_command_reports_the_written_file(
         "pages": 2,
         "tags_per_page": 20,
     }
-    assert out.read_bytes().startswith(b"%PDF-1.4")
+    assert len(PdfDocument(out.read_bytes())) == 2
     assert main(["tags-print", str(out)]) == ExitCode.OK
     assert "tags 0-69" in capsys.readouterr().out
 

@@ -12,6 +12,7 @@ from statistics import fmean
 import pytest
 from openpyxl import load_workbook
 from support.cli import Capture, assert_one_line_error, run
+from support.pdf import read_text
 from support.sync import Laptop, Office
 from support.thinning_trials import DAYS, simulate_rows, write_rows
 
@@ -306,7 +307,7 @@ def test_tags_show_their_block_and_tree(capsys: Capture, tmp_path: Path, data: P
     succeed(capsys, "route", "import", route, "--block", "Süd", "--data", data)
     out = succeed(capsys, "tags-print", tmp_path / "t.pdf", "--block", "Süd", "--data", data)
     assert "tags 7-90 (1 page)" in out
-    assert rb"(S\374d, tree A\(1\)) Tj" in (tmp_path / "t.pdf").read_bytes()
+    assert "Süd, tree A(1)" in read_text((tmp_path / "t.pdf").read_bytes())
 
 
 def test_one_walk_of_two_treatments_gives_two_forecasts(

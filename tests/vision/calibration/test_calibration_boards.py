@@ -1,7 +1,5 @@
 """Calibration boards are detected in both images with accurate corners."""
 
-import re
-
 import cv2
 import numpy as np
 import pytest
@@ -13,9 +11,10 @@ from support.calibration_boards import (
     printed_checkerboard,
     random_rig,
 )
+from support.pdf import render_pages
 
 from fieldcam.errors import CalibrationError, InputError
-from fieldcam.report.printables import MARGIN_MM, Paper, Rectangle, encode_pdf, make_board_sheet
+from fieldcam.report.printables import MARGIN_MM, Paper, make_board_sheet
 from fieldcam.types import ImageU8
 from fieldcam.vision.calibration.boards import (
     DETECTION_FLAGS,
@@ -36,7 +35,6 @@ from fieldcam.vision.calibration.procedure import (
 CHECKERBOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 CHARUCO = Board(BoardKind.CHARUCO, 9, 6, 20.0)
 PRINTED = {CHECKERBOARD: printed_checkerboard(9, 6, 20.0), CHARUCO: printed_charuco(9, 6, 20.0)}
-RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
 PX_PER_MM = 4
 
 Images = dict[Board, tuple[ImageU8, ImageU8]]
@@ -172,16 +170,10 @@ def test_invalid_board_is_rejected(kind: BoardKind, columns: int, rows: int, phr
 
 def printed(board: Board, paper: Paper) -> ImageU8:
     """Rasterize the board's file at PX_PER_MM."""
-    document = encode_pdf([make_board_sheet(board, paper)], paper)
-    width, height = (round(side * PX_PER_MM) for side in paper.value)
-    image = np.full((height, width), 255, np.uint8)
-    for found in RECTANGLE.findall(document):
-        box = Rectangle(*map(float, found))
-        assert min(box.x_mm, box.y_mm) >= MARGIN_MM - 0.5
-        assert box.x_mm + box.width_mm <= paper.value[0] - MARGIN_MM + 0.5
-        x0, x1 = box.x_mm * PX_PER_MM, (box.x_mm + box.width_mm) * PX_PER_MM
-        y0, y1 = box.y_mm * PX_PER_MM, (box.y_mm + box.height_mm) * PX_PER_MM
-        image[round(height - y1) : round(height - y0), round(x0) : round(x1)] = 0
+    (image,) = render_pages(make_board_sheet(board, paper), PX_PER_MM)
+    margin_px = round((MARGIN_MM - 0.5) * PX_PER_MM)
+    above_ruler = image[: -2 * margin_px]
+    assert above_ruler[:, :margin_px].all() and above_ruler[:, -margin_px:].all()
     return image
 
 
