@@ -7,7 +7,6 @@ systems use psutil where they lack one, which is imported late because Linux nev
 
 import ctypes
 import errno
-import math
 import os
 import re
 import signal
@@ -48,13 +47,6 @@ RENAME_DELAYS_S = (0.01, 0.03, 0.1, 0.3, 0.6, 1.0) if IS_WINDOWS else ()
 MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 """The usual mount points of removable and network drives."""
 MOUNTS, BLOCK_DEVICES = Path("/proc/self/mounts"), Path("/sys/class/block")
-CONTROL_GROUPS, OWN_CONTROL_GROUPS = Path("/sys/fs/cgroup"), Path("/proc/self/cgroup")
-_MEMORY_FILES = (
-    ("memory.max", "memory.current"),
-    ("memory.high", "memory.current"),
-    ("memory.limit_in_bytes", "memory.usage_in_bytes"),
-)
-"""The files with a control group's limits and its use. The last pair is that of version 1."""
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 UNKNOWN_DISK = ""
 """Stands for memory, and for a view of other folders, which may be on any disk."""
@@ -275,10 +267,9 @@ def _is_internal(device: str, options: str) -> bool:
         return False
     is_on_usb = any(part.startswith("usb") for part in disk.parts)
     # A Thunderbolt disk is marked at its port, and an SD card differs from eMMC only by its type.
-    marks = [disk / "device/type", *(folder / "removable" for folder in disk.parents)]
+    marks = [disk / "device/type", *(folder / "removable" for folder in (disk, *disk.parents))]
     values = {mark.read_text().strip() for mark in marks if mark.is_file()}
-    is_removable = _read_numbers(disk / "removable") == [1]
-    return not (is_on_usb or is_removable or values & {"removable", "SD"})
+    return not (is_on_usb or values & {"1", "removable", "SD"})
 
 
 def _read_windows_bus(device: str) -> int | None:
@@ -401,69 +392,17 @@ def get_uptime_ns() -> int:
 
 
 def count_cores() -> int:
-    """Return the number of cores that this process's affinity and its control groups allow."""
-    if sys.platform != "linux":
-        return os.cpu_count() or 1
-    cores = len(os.sched_getaffinity(0))
-    for group in _list_control_groups("cpu"):
-        quota = _read_numbers(group / "cpu.max")
-        quota = quota or _read_numbers(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
-        if len(quota) == 2 and min(quota) > 0:
-            quota_us, period_us = quota
-            cores = min(cores, math.ceil(quota_us / period_us))
-    return cores
+    """Return the number of cores that this process's affinity and its container allow."""
+    from loky import cpu_count
+
+    return int(cpu_count())
 
 
 def measure_free_memory_bytes() -> int:
-    """Return how much memory new processes can use without swapping or exceeding a limit."""
+    """Return how much memory new processes can use without swapping."""
     import psutil
 
-    free_bytes = int(psutil.virtual_memory().available)
-    for group in _list_control_groups("memory"):
-        for limit_name, usage_name in _MEMORY_FILES:
-            for limit_bytes in _read_numbers(group / limit_name):
-                used_bytes = sum(_read_numbers(group / usage_name))  # Some sandboxes hide it.
-                free_bytes = min(free_bytes, limit_bytes - used_bytes + _read_cache_bytes(group))
-    return max(free_bytes, 0)
-
-
-def _list_control_groups(controller: str) -> list[Path]:
-    """Return the folders of this process's control group and its ancestors, in either version.
-
-    Some may not exist, because a container may see only its own part of the tree.
-    """
-    try:
-        lines = OWN_CONTROL_GROUPS.read_text("utf-8", "surrogateescape").splitlines()
-    except OSError:
-        return []
-    folders = []
-    for line in lines:
-        _, controllers, name = line.split(":", 2)
-        if not controllers or controller in controllers.split(","):
-            own = Path(name.lstrip("/"))
-            # Version 1 mounts each group of controllers. Beside those, version 2 is in "unified".
-            mounts = {controller, controllers} if controllers else {"", "unified"}
-            for mount in sorted(mounts):
-                folders += [CONTROL_GROUPS / mount / group for group in (own, *own.parents)]
-    return folders
-
-
-def _read_numbers(*paths: Path) -> list[int]:
-    """Return the integers in some files, or none if a file is missing or says "max"."""
-    try:
-        return [int(word) for path in paths for word in path.read_text("ascii").split()]
-    except (OSError, ValueError):
-        return []
-
-
-def _read_cache_bytes(group: Path) -> int:
-    """Return the part of a control group's memory that holds files, and is freed on demand."""
-    with suppress(OSError, ValueError):
-        lines = (group / "memory.stat").read_text("ascii").splitlines()
-        counts = {name: int(count) for name, count in map(str.split, lines)}
-        names = "active_file", "inactive_file"
-        return sum(counts.get(f"total_{name}", counts.get(name, 0)) for name in names)
-    return 0
+    return int(psutil.virtual_memory().available)
 
 
 def list_network_addresses() -> dict[str, str]:
