@@ -87,8 +87,6 @@ COMMANDS = {
 The summary repeats the first line of the docstring, so that listing the commands imports none.
 """
 NAMES = tuple(name for commands in COMMANDS.values() for name in commands)
-ALIASES = {"growth": "forecast:print_forecast"}
-"""The former names that still work, but that no help lists."""
 COMMON_HEADINGS = ("Everyone", "With a camera")
 """The headings that `--help` shows. `--help-all` shows the others too."""
 DATA_HELP = "The data folder (default: FIELDCAM_DATA, or the user's data folder)."
@@ -132,8 +130,6 @@ def build_commands(show_all: bool, described: Container[str]) -> App:
         for index, (name, (path, summary)) in enumerate(commands.items()):
             text = None if name in described else summary
             app.command(f"fieldcam.ui.cli.{path}", name, help=text, group=group, sort_key=index)
-    for name, path in ALIASES.items():
-        app.command(f"fieldcam.ui.cli.{path}", name, show=False)
     app.command(_print_all_commands, "--help-all", group=OPTIONS)
     app.command(_print_version, "--version", group=OPTIONS)
     return app
@@ -144,7 +140,7 @@ def build_app(show_all: bool = False, described: Container[str] = ()) -> App:
     commands = build_commands(show_all, described)
 
     # An option of the whole program would otherwise appear in the help of every command.
-    is_for_app = not any(name in described for name in (*NAMES, *ALIASES) if name != "demo")
+    is_for_app = not any(name in described for name in NAMES if name != "demo")
 
     @commands.meta.default
     def fieldcam(

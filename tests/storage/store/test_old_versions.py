@@ -33,7 +33,7 @@ def write_old_folder(folder: Path, marker_format: int, database_format: int) -> 
 @pytest.mark.parametrize(
     "command",
     [
-        "growth",
+        "forecast",
         "verify",
         "recover --yes",
         "sync --status",

@@ -41,12 +41,11 @@ def calipers(tmp_path: Path) -> Path:
 
 
 @pytest.mark.integration
-def test_former_name_and_option_give_the_same_forecast(capsys: Capture, calipers: Path) -> None:
+def test_table_as_an_option_gives_the_same_forecast(capsys: Capture, calipers: Path) -> None:
     options = "--bloom-clusters", "70", "--target", "110", "--json"
     expected = run(capsys, "forecast", calipers, *options)
     assert expected[0] == ExitCode.OK and json.loads(expected[1])["crop"] is not None
     assert run(capsys, "forecast", "--calipers", calipers, *options) == expected
-    assert run(capsys, "growth", "--calipers", calipers, *options) == expected
 
 
 def test_two_tables_are_refused(capsys: Capture, calipers: Path) -> None:

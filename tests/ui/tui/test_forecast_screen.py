@@ -352,6 +352,6 @@ def test_screen_shows_the_warnings_that_the_command_prints(grown: Grown, capsys:
         assert shown[0].brief[:20] in driven.read("#check")
 
     drive(LARGE, script)
-    _, out, _ = run(capsys, "--data", made.store.folder.path, "growth", "--json")
+    _, out, _ = run(capsys, "--data", made.store.folder.path, "forecast", "--json")
     codes = {each["code"] for each in json.loads(out)["warnings"]}
     assert codes == {each.code for each in shown} >= {"corrupt_results", "undecided_captures"}
