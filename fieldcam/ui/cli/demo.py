@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -14,8 +13,8 @@ from cyclopts import Parameter
 
 from fieldcam._util.command_line import Json, Switch
 from fieldcam._util.text import format_count, format_optional, format_table
-from fieldcam.errors import DatabaseVersionError, InputError
-from fieldcam.storage.store.folder import find_database, read_data_kind, resolve_data_path
+from fieldcam.errors import InputError
+from fieldcam.storage.store.folder import find_database, resolve_data_path
 from fieldcam.types import DataKind, Presence
 from fieldcam.ui.cli.common import load_verified_models
 from fieldcam.ui.cli.console import emit, emit_either, is_terminal, narrate
@@ -64,7 +63,7 @@ def play_demo(
         from fieldcam.ui.demo.app import run_demo
 
         load_verified_models(data)
-        path = _prepare_folder(data)
+        path = _find_folder(data)
         launch(partial(run_demo, path, resolve_data_path(data), viewfinder=viewfinder))
     else:
         if sys.stdout.isatty() and not (headless or as_json):
@@ -72,18 +71,10 @@ def play_demo(
         _run_headless(data, as_json)
 
 
-def _prepare_folder(given: Path | None, suffix: str = "") -> Path:
-    """Return the demo's data folder, after setting aside a default one of another version."""
+def _find_folder(given: Path | None, suffix: str = "") -> Path:
+    """Return the demo's data folder. `suffix` is added to the default one's name."""
     path = resolve_data_path(given, DataKind.SIMULATED)
-    if given is not None:
-        return path
-    path = path.with_name(path.name + suffix)
-    try:
-        read_data_kind(path)
-    except DatabaseVersionError:
-        with suppress(OSError):  # Opening the folder then explains the problem.
-            narrate(f"Moved another version's demo to {path.rename(f'{path}-old')}.")
-    return path
+    return path.with_name(path.name + suffix) if given is None else path
 
 
 def _run_headless(data: Path | None, as_json: bool) -> None:
@@ -96,7 +87,7 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
     models = load_verified_models(data)
     scans = []
     narrate("Playing two recorded visits to two clusters …")
-    path = _prepare_folder(data)
+    path = _find_folder(data)
     with open_with_tables(path, DataKind.SIMULATED) as store:
         block = create_block(store)
         for scan in walk_block(store, block, resolve_data_path(data)):
@@ -123,7 +114,7 @@ def _run_season(
     """Walk the demo once without a screen, and open the result in the app or name its folder."""
     from fieldcam.ui.demo.headless import write_season
 
-    path = _prepare_folder(data, "-season")
+    path = _find_folder(data, "-season")
     load_verified_models(data)
     if not find_database(path).exists():
         narrate("Measuring the two recorded visits, which takes up to a minute …")

@@ -70,13 +70,3 @@ def test_old_remote_is_refused(tmp_path: Path, capsys: Capture, command: str, is
     code, _, err = run(capsys, "--data", data, *command.split(), remote)
     assert code == ExitCode.STORAGE and (reader in err or "no data folder" in err)
     assert read_files(remote) == before and data.exists() is not is_new
-
-
-def test_old_demo_folder_is_set_aside(
-    tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "data"))
-    monkeypatch.setattr("fieldcam.ui.demo.headless.write_season", lambda *_: None)
-    write_old_folder(tmp_path / "data-demo-season", 1, 12)
-    assert run(capsys, "demo", "--season", "--headless")[0] == 0
-    assert [each.name for each in tmp_path.glob("data*")] == ["data-demo-season-old"]
