@@ -10,7 +10,6 @@ from aiohttp import ClientSession, ClientWebSocketResponse, CookieJar, WSMsgType
 from playwright.async_api import Page, async_playwright
 from yarl import URL
 
-from fieldcam._version import __version__
 from fieldcam.ui.web.protocol import PageContent
 from support.prerequisites import skip_unless_required
 
@@ -51,7 +50,7 @@ async def pair_client(link: str) -> AsyncIterator[PageClient]:
     async with open_session(link) as session:
         origin = str(URL(link).origin())
         assert (await session.post(link, headers={"Origin": origin})).ok
-        async with session.ws_connect(f"/ws?version={__version__}", origin=origin) as websocket:
+        async with session.ws_connect("/ws", origin=origin) as websocket:
             yield PageClient(session, websocket)
 
 

@@ -100,8 +100,6 @@ class PageContent:
     """The answers to a prompt that has more than two."""
     main_buttons: tuple[PageButton, ...] = ()
     other_buttons: tuple[PageButton, ...] = ()
-    is_outdated: bool = False
-    """Whether the page is of another version, and must load itself again."""
 
 
 @dataclass(frozen=True, slots=True)

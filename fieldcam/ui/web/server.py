@@ -20,12 +20,11 @@ from aiohttp import WSCloseCode, WSMsgType, web
 from aiohttp.typedefs import Handler
 
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam._version import __version__
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import encode_jpeg
 from fieldcam.ui.web.addresses import ListenAddress, is_local_host
 from fieldcam.ui.web.pairing import BrowserPairing
-from fieldcam.ui.web.protocol import Acknowledgment, PageContent, PageUpdate, Renderer, Tap
+from fieldcam.ui.web.protocol import Acknowledgment, PageUpdate, Renderer, Tap
 
 PAGE = "viewfinder.html"
 CONTENT_TYPES = {
@@ -53,10 +52,6 @@ REFUSAL_PAGE = """<!doctype html>
 <h2 id="reason">{}</h2>
 """
 """A phone shows plain text in tiny letters. This needs no style sheet, which may be refused too."""
-OUTDATED = PageContent(
-    "#fff", "RELOAD", "fieldcam was updated. Reload this page.", is_outdated=True
-)
-"""All that a page of another version gets."""
 COOKIE_LIFETIME_S = 365 * 86_400
 MAX_MESSAGE_BYTES = 1024
 MAX_HEADER_BYTES, MAX_HEADERS = 65_536, 48
@@ -336,9 +331,6 @@ class ViewfinderServer:
                 await viewer.has_update.wait()
                 viewer.has_update.clear()
                 assert self._update is not None
-                if viewer.request.query.get("version") != __version__:
-                    await viewer.websocket.send_str(msgspec.json.encode(OUTDATED).decode())
-                    continue
                 frame = self._update.frame
                 if frame is not None and frame is not sent_frame:
                     sent_frame = frame
@@ -358,7 +350,6 @@ async def _serve_static_file(request: web.Request) -> web.Response:
 
 def _read_static_file(name: str) -> web.Response:
     text = (files("fieldcam.ui.web") / "static" / name).read_text(encoding="utf-8")
-    text = text.replace("$VERSION", __version__)
     return web.Response(text=text, content_type=CONTENT_TYPES[name], headers=HEADERS)
 
 

@@ -303,7 +303,7 @@ async def pinch(page: Page) -> None:
     assert await page.locator("#circle").bounding_box() == pytest.approx(box, abs=1)
 
 
-def test_lost_picture_is_requested_again_and_an_old_page_reloads(walk: WalkHarness) -> None:
+def test_lost_picture_is_requested_again(walk: WalkHarness) -> None:
     async def use() -> None:
         async with open_chromium() as page, run_app(walk, page):
             await page.locator("#photos .tappable").wait_for()
@@ -311,9 +311,6 @@ def test_lost_picture_is_requested_again_and_an_old_page_reloads(walk: WalkHarne
             async with page.expect_response("**/pictures/*"):
                 await tap(page, "▶")
             await page.locator("#photos .tappable").wait_for()
-            with patch("fieldcam.ui.web.server.__version__", "9.9"):
-                await page.wait_for_event("load")
-                await wait_for_band(page, "CHECK")
 
     asyncio.run(use())
 

@@ -1,7 +1,5 @@
 // Displays what the app sends, and returns the tokens of taps. protocol.py describes the messages.
 
-// The server fills this in.
-const VERSION = "$VERSION";
 const PICTURE_RETRY_MS = 1000;
 const HEARTBEAT_TIMEOUT_MS = 2000;
 const RECONNECT_MS = 500;
@@ -285,19 +283,14 @@ async function connect() {
   const isServed = await isPageServed();
   if (ownAttempt !== attempt) return;
   if (!isServed) return reconnect();
-  const current = new WebSocket(`ws://${location.host}/ws?version=${VERSION}`);
+  const current = new WebSocket(`ws://${location.host}/ws`);
   let drawing = Promise.resolve();
   current.onmessage = ({ data }) => {
     if (data instanceof Blob) {
       drawing = drawing.then(() => showFrame(data)).catch(console.error);
       return;
     }
-    const content = JSON.parse(data);
-    if (content.is_outdated) {
-      disconnect();
-      return location.reload();
-    }
-    showContent(content);
+    showContent(JSON.parse(data));
     byId("offline").hidden = true;
     restartWatchdog();
     drawing.then(() => current.send(JSON.stringify({ type: "ack" })));
