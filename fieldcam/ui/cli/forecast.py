@@ -12,7 +12,7 @@ from typing import Annotated, Any, TypedDict
 from cyclopts import Group, Parameter
 
 import fieldcam
-from fieldcam._util.command_line import Json, Switch, parse_with
+from fieldcam._util.command_line import ARGUMENTS, Json, Switch, parse_with
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Question
@@ -88,13 +88,11 @@ class _Season(TypedDict):
 
 
 def print_forecast(
-    table: Path | None = None,
-    /,
+    table: Annotated[Path | None, Parameter(name="--calipers", group=ARGUMENTS)] = None,
     *,
     block: Name | None = None,
     all_blocks: Annotated[Switch, Parameter(name="--all")] = False,
     control: Name | None = None,
-    calipers: Path | None = None,
     start: Annotated[Day | None, Parameter(name="--from")] = None,
     end: Annotated[Day | None, Parameter(name="--to")] = None,
     baseline: Day | None = None,
@@ -121,7 +119,6 @@ def print_forecast(
             treatment is named as in Gala/NAA.
         all_blocks: Forecast all stored blocks of the newest season.
         control: Compare each treatment's fruit set with this one's.
-        calipers: The same as TABLE.
         start: The earlier of the two visits.
         end: The later visit (default: the newest).
         baseline: The visit whose clusters are counted (default: the first that was not cut short).
@@ -135,9 +132,6 @@ def print_forecast(
     from fieldcam._util.atomic import check_target, write_target
     from fieldcam.ui.cli.forecast_text import format_forecast, format_trial
 
-    if table is not None and calipers is not None:
-        raise InputError(f"Two tables were given: {table} and {calipers}.", "Name only one.")
-    table = table or calipers
     if report is not None:
         check_target(report, ".html", HTML_REASON)
     if trees is not None:

@@ -51,7 +51,7 @@ def test_table_as_an_option_gives_the_same_forecast(capsys: Capture, calipers: P
 def test_two_tables_are_refused(capsys: Capture, calipers: Path) -> None:
     code, out, err = run(capsys, "forecast", calipers, "--calipers", "fuji.csv")
     assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
-    assert calipers.name in err and "fuji.csv" in err
+    assert calipers.name in err
 
 
 @pytest.mark.integration
