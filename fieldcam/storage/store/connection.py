@@ -32,6 +32,8 @@ SCHEMA_VERSION = 15
 """SQLite's `user_version`."""
 FIRST_JOURNAL_VERSION = 13
 """The journal's tables have been the same since this one, which is that of format 2."""
+MIN_SQLITE = (3, 37)
+"""The first version with STRICT tables. Earlier ones take them for corruption."""
 _LOG_HEADER_BYTES = 32
 BUSY_TIMEOUT_S = 30.0
 """How long a writer waits for other writers."""
@@ -59,6 +61,15 @@ def get_wal_index_path(path: Path) -> Path:
     return path.with_name(f"{path.name}-shm")
 
 
+def check_sqlite() -> None:
+    """Raise StorageError if the SQLite library is too old."""
+    if sqlite3.sqlite_version_info < MIN_SQLITE:
+        raise StorageError(
+            f"The data folder needs SQLite {MIN_SQLITE[0]}.{MIN_SQLITE[1]} or later, but this"
+            f" Python has {sqlite3.sqlite_version}, so install a newer Python, such as uv's."
+        )
+
+
 def connect(path: Path) -> Database:
     """Open a writable connection, creating the file if necessary.
 
@@ -67,6 +78,7 @@ def connect(path: Path) -> Database:
     Raises:
         StorageError: If the file is not a database of this version. It is then left unchanged.
     """
+    check_sqlite()
     with translate_sqlite_errors(path):
         connection = sqlite3.connect(
             path, timeout=BUSY_TIMEOUT_S, isolation_level=None, check_same_thread=False
@@ -83,6 +95,7 @@ def connect(path: Path) -> Database:
 
 def connect_in_memory() -> Database:
     """Open an empty database that is never written to disk."""
+    check_sqlite()
     return Database(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
 
 
@@ -104,6 +117,7 @@ def check_disk(folder: Path) -> None:
 
 def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Database:
     """Open a read-only connection, which also works on a read-only disk."""
+    check_sqlite()
     with translate_sqlite_errors(path):
         try:
             return _open_read_only(path, "mode=ro", busy_timeout_s)

@@ -14,6 +14,7 @@ from fieldcam._util.atomic import write_durably
 from fieldcam.errors import ExitCode
 from fieldcam.storage.store.connection import APPLICATION_ID
 from fieldcam.storage.store.folder import DATABASE_NAME, MARKER_NAME, Objects
+from fieldcam.ui.cli.doctor import check_data_folder
 
 REMOTE_LOG = f"00000000-0000-8000-8000-000000000000/1-9-{'a' * 64}.jsonl"
 FOLDER_FORMATS = [("0.4.0", 1, 12), ("newer version", 6, 16)]
@@ -70,3 +71,16 @@ def test_old_remote_is_refused(tmp_path: Path, capsys: Capture, command: str, is
     code, _, err = run(capsys, "--data", data, *command.split(), remote)
     assert code == ExitCode.STORAGE and (reader in err or "no data folder" in err)
     assert read_files(remote) == before and data.exists() is not is_new
+
+
+@pytest.mark.parametrize("command", ["block list", "verify", "recover --yes", "forecast"])
+def test_old_sqlite_is_named(
+    tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    grown_field(data := tmp_path / "data")
+    before = read_files(data)
+    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 36, 0))
+    code, _, err = run(capsys, "--data", data, *command.split())
+    assert code == ExitCode.STORAGE and "needs SQLite 3.37" in err
+    assert "needs SQLite 3.37" in check_data_folder(data).text
+    assert read_files(data) == before
