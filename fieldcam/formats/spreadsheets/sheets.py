@@ -1,10 +1,13 @@
 """A format-independent sheet of text cells, and a collector of a table's problems."""
 
+import zlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from string import ascii_uppercase
+from xml.etree.ElementTree import ParseError
+from zipfile import BadZipFile
 
 from fieldcam._util.limits import MAX_ROWS
 from fieldcam.errors import InputError, OpenPartsError
@@ -19,6 +22,19 @@ STRUCK = "struck-out"
 """The name of the format of a cell with a line through any of its text."""
 FORMULA = "formula"
 """The name of the format of a computed cell. Among typed sizes, it may only repeat an older one."""
+WORKBOOK_ERRORS = (
+    BadZipFile,
+    zlib.error,
+    ParseError,
+    EOFError,
+    OSError,
+    NotImplementedError,
+    AttributeError,
+    LookupError,
+    TypeError,
+    ValueError,
+)
+"""The exceptions that openpyxl and its dependencies raise for a corrupted workbook."""
 Address = tuple[int, int]
 """A cell's row number as displayed, and its zero-based column index."""
 
@@ -83,6 +99,11 @@ def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[
             raise make_table_size_error(name, f"more than {MAX_ROWS:,} rows")
         found.append(SheetRow(number, tuple(stripped)))
     return tuple(found)
+
+
+def hide_linked_zero(text: str, is_formula: bool) -> str:
+    """Return "" for a formula's 0, because that is how a link to an empty cell appears."""
+    return "" if is_formula and text in ("0", "0.0") else text
 
 
 def make_table_size_error(name: str, excess: str) -> InputError:

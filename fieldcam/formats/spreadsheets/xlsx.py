@@ -1,0 +1,129 @@
+"""Reading of Excel workbooks (`.xlsx`), with their formulas and formats."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from datetime import datetime
+from io import BytesIO
+from typing import TYPE_CHECKING, Any
+from zipfile import ZipFile
+
+from fieldcam._util.limits import (
+    LAST_ROW,
+    MAX_CELLS,
+    MAX_SHEETS,
+)
+from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.formats import (
+    name_xlsx_formats,
+    read_xlsx_comments,
+    read_xlsx_inline_formats,
+    read_xlsx_texts,
+)
+from fieldcam.formats.spreadsheets.sheets import (
+    FORMULA,
+    UNCALCULATED,
+    WORKBOOK_ERRORS,
+    Sheet,
+    collect_rows,
+    hide_linked_zero,
+    make_table_size_error,
+)
+
+if TYPE_CHECKING:
+    from openpyxl.cell.read_only import ReadOnlyCell
+    from openpyxl.worksheet._read_only import ReadOnlyWorksheet
+
+_STRICT = re.compile(rb"http://purl\.oclc\.org/ooxml/(\w+)/")
+"""The namespaces of Strict Open XML (ISO/IEC 29500), whose cells are those of ordinary Excel."""
+
+
+def read_xlsx_sheets(name: str, data: bytes) -> list[Sheet]:
+    """Read all worksheets of an Excel workbook, or raise InputError."""
+    from openpyxl.utils.exceptions import InvalidFileException
+
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            return _parse_xlsx(name, data)
+    except (InvalidFileException, *WORKBOOK_ERRORS) as error:
+        raise InputError(f"{name} is not a readable workbook.") from error
+
+
+def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
+    """Parse an Excel workbook's sheets, raising InputError if there are too many."""
+    from openpyxl import load_workbook
+
+    data = _convert_strict(data)
+    # Load twice, to get both the formulas and their cached values.
+    with (
+        closing(
+            load_workbook(BytesIO(data), read_only=True, data_only=True, rich_text=True)
+        ) as values,
+        closing(load_workbook(BytesIO(data), read_only=True)) as written,
+        ZipFile(BytesIO(data)) as archive,
+    ):
+        if len(values.worksheets) > MAX_SHEETS:
+            raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
+        both = zip(values.worksheets, written.worksheets, strict=True)
+        return [_parse_xlsx_sheet(name, archive, sheet, formulas) for sheet, formulas in both]
+
+
+def _convert_strict(data: bytes) -> bytes:
+    """Return a workbook with the ordinary namespaces, which are the only ones in openpyxl."""
+    converted = BytesIO()
+    with ZipFile(BytesIO(data)) as archive, ZipFile(converted, "w") as copy:
+        names = set(archive.namelist())
+        if not any(
+            _STRICT.search(archive.read(member)) for member in names if member.endswith(".rels")
+        ):
+            return data
+        for member in names:
+            ordinary = rb"http://schemas.openxmlformats.org/\1/2006/"
+            copy.writestr(member, _STRICT.sub(ordinary, archive.read(member)))
+    return converted.getvalue()
+
+
+def _parse_xlsx_sheet(
+    file: str, archive: ZipFile, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet
+) -> Sheet:
+    """Convert an Excel worksheet, given with computed `values` and as `written` formulas."""
+    title = values.title.strip()
+    name = f"{file}, sheet {title}"
+    dates: set[str] = set()
+    part = vars(values)["_worksheet_path"]
+    formats = read_xlsx_inline_formats(archive, part)
+
+    def read(cell: ReadOnlyCell, source: ReadOnlyCell) -> str:
+        names = name_xlsx_formats(cell)
+        if source.data_type == "f":
+            names.add(FORMULA)
+        if names:
+            formats.setdefault((cell.row, cell.column - 1), set()).update(names)
+        if cell.value is None:  # The type "str" means that a formula gave empty text.
+            return UNCALCULATED if source.value is not None and cell.data_type != "str" else ""
+        if isinstance(cell.value, datetime):
+            dates.add(day := cell.value.date().isoformat())
+            return day
+        return hide_linked_zero(str(cell.value), is_formula=source.data_type == "f")
+
+    both = zip(_xlsx_rows(name, values), _xlsx_rows(name, written), strict=True)
+    rows = collect_rows(name, ((n, map(read, row, source)) for (n, row), (_, source) in both))
+    comments = read_xlsx_comments(archive, part)
+    texts = read_xlsx_texts(archive, part)
+    return Sheet(file, title, rows, frozenset(dates), "", formats, comments, texts)
+
+
+def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, Sequence[Any]]]:
+    # A sheet's declared size is often wrong, and every row would be padded to it.
+    sheet.reset_dimensions()
+    cells = 0
+    for number, row in enumerate(sheet.rows, start=1):
+        cells += len(row)
+        if cells > MAX_CELLS or number > LAST_ROW:
+            raise make_table_size_error(name, f"more than {MAX_CELLS:,} cells")
+        if row:
+            yield number, row
