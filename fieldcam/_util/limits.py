@@ -87,14 +87,19 @@ MAX_XML_DEPTH = 32
 MAX_LISTING_S = 60.0
 """For listing all features, which takes a few thousand register accesses."""
 
-MAX_TEXT_BYTES = 16 * MIB
+MAX_TEXT_BYTES = 32 * MIB
 """Per CSV table."""
 MAX_UNPACKED_BYTES = 64 * MIB
-"""For all parts of a workbook together."""
+"""For all parts of a workbook together, without its empty rows."""
+MAX_PADDED_BYTES = 512 * MIB
+"""With them. Formatting 15 columns down to the last row takes this much."""
 MAX_ROWS = 200_000
 """Nonempty rows per table."""
+MAX_COLUMNS = 1_000
+"""Filled cells per row. A form has a few hundred."""
+LAST_COLUMN = 16_384
 LAST_ROW = 1_048_576
-"""The last row that spreadsheet programs support."""
+"""The last column and row that spreadsheet programs support."""
 MAX_CELLS = 2_000_000
 """Per sheet, counting empty cells that precede a filled one."""
 MAX_SHEETS = 400
@@ -105,6 +110,12 @@ MAX_NAME_CHARS = 100
 """Length of a tree, row or fruitlet name in a table."""
 MAX_FRUITS = 30_000
 """Per caliper table. 4,000 clusters take seconds, and memory grows with their number."""
+MAX_SIZES = 200_000
+"""The cells for sizes in a caliper table, filled or not."""
+MAX_DATES = 100
+"""Per caliper table. That is a visit a day from bloom to harvest."""
+MAX_ROUTE_ROWS = 5_000
+"""There are 587 tags, and a route may also have titles and totals."""
 
 
 def read_untrusted(path: Path, limits: FileLimits) -> bytes:

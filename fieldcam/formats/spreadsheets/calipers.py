@@ -15,12 +15,14 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Self
 
+from fieldcam._util.limits import MAX_DATES, MAX_FRUITS, MAX_SIZES
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.blank_sheet import LEGEND
 from fieldcam.formats.spreadsheets.dates import (
     Calendar,
     DateCell,
+    count_days,
     is_date_like,
     may_be_same_day,
     parse_dates,
@@ -48,6 +50,7 @@ from fieldcam.formats.spreadsheets.layouts import (
     describes_visit,
     find_any_table,
     find_caliper_table,
+    find_fruit_columns,
     find_summary_rows,
     get_other_trait,
     has_dates,
@@ -78,7 +81,7 @@ from fieldcam.formats.spreadsheets.readings import (
     list_readings,
 )
 from fieldcam.formats.spreadsheets.record import build_record
-from fieldcam.formats.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems, quote
+from fieldcam.formats.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems, check_limit, quote
 from fieldcam.formats.spreadsheets.sizes import (
     FruitOnDay,
     check_sizes,
@@ -416,7 +419,26 @@ def _find_tables(name: str, ledgers: Ledgers, roles: Roles) -> list[HeadedTable]
             f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
         )
     dated = [table for table in found if has_dates(table)] or found
+    _check_limits(name, dated)
     return [_drop_ignored(table, ledgers[table.sheet.title], roles) for table in dated]
+
+
+def _check_limits(name: str, tables: Sequence[HeadedTable]) -> None:
+    """Raise InputError for too many dates, sizes or fruitlets, before any cell is parsed."""
+    dates: set[str] = set()
+    fruitlets: set[tuple[str | None, ...]] = set()
+    sizes = 0
+    for table in tables:
+        dates.update(visits := visit_columns(table))
+        if not visits and (column := table.column(DATE)):
+            dates.update(row.cells[column] for row in table.rows)
+        sizes += len(table.rows) * len(list_size_columns(table))
+        check_limit(name, count_days(dates, MAX_DATES), MAX_DATES, "dates")
+        check_limit(name, sizes, MAX_SIZES, "sizes")
+        labels = [key for key in table.columns if key in (*ROW, *TREE, *CLUSTER, *FRUIT)]
+        for column in find_fruit_columns(table) or [""]:
+            fruitlets.update((column, *map(row.cells.get, labels)) for row in table.rows)
+        check_limit(name, len(fruitlets), MAX_FRUITS, "fruits")
 
 
 def _leave_out_other_rows(

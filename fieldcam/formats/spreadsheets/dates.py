@@ -6,7 +6,7 @@ stays ambiguous, the error lists both interpretations instead of guessing.
 
 import re
 import unicodedata
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import MAXYEAR, MINYEAR, date, timedelta
@@ -117,6 +117,16 @@ def is_date_like(text: str) -> bool:
         or bool(_parse_candidates(text))
         or _lacks_year(text)
     )
+
+
+def count_days(texts: Set[str], limit: int) -> int:
+    """Return the number of different days among some texts, or any number above `limit`."""
+    days = set()
+    for candidates in filter(None, map(_parse_candidates, texts)):
+        days.add(tuple(candidates.values()))
+        if len(days) > limit:
+            break
+    return len(days)
 
 
 def may_be_same_day(one: str, other: str) -> bool:

@@ -8,8 +8,9 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from operator import eq
 
-from fieldcam._util.limits import MAX_NAME_CHARS, MAX_TITLE_ROWS
+from fieldcam._util.limits import MAX_NAME_CHARS, MAX_ROWS, MAX_TITLE_ROWS
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.dates import is_date_like
@@ -17,6 +18,7 @@ from fieldcam.formats.spreadsheets.sheets import (
     MAX_PER_PART,
     Sheet,
     SheetRow,
+    check_limit,
     normalize_label,
     parse_whole_number,
     quote,
@@ -131,13 +133,14 @@ class HeadedTable:
             raise InputError(f"{start}: there are two columns named {name}.")
 
 
-def find_table(sheet: Sheet, is_heading: IsHeading) -> HeadedTable | None:
+def find_table(sheet: Sheet, is_heading: IsHeading, max_rows: int = MAX_ROWS) -> HeadedTable | None:
     """Find a header row near the top of a sheet and return the table below it, or None.
 
     `is_heading` decides from a row's normalized column names whether it is the header.
     """
     for start, length, names in _candidates(sheet.rows, is_heading):
         if is_heading([name for name in names if name]):
+            check_limit(sheet.name, len(sheet.rows), max_rows, "rows")
             return build_table(sheet, start, length, names)
     return None
 
@@ -231,7 +234,7 @@ def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> 
     end = start + length
     # Skip headers that are repeated on each printed page.
     header = [column_names(row.cells) for row in sheet.rows[start:end]]
-    below = [row for row in sheet.rows[end:] if column_names(row.cells) not in header]
+    below = [row for row in sheet.rows[end:] if not _is_repeated(row, header)]
     long = [row for row in below if len(row.cells) > width and sheet.separator == ","]
     split = {row for row in long if all(map(str.isdigit, row.cells[-2:]))}
     if 2 * len(split) <= len(long):  # The extra cells are a column without a heading.
@@ -249,6 +252,14 @@ def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> 
     titles = tuple(" ".join(filter(None, row.cells)) for row in sheet.rows[:start])
     return HeadedTable(
         sheet, range(start, end), tuple(names), columns, duplicates, rows, titles, bad_rows
+    )
+
+
+def _is_repeated(row: SheetRow, header: Sequence[Sequence[str]]) -> bool:
+    """Return whether a row equals one of a header's, normalizing no more cells than it takes."""
+    return any(
+        len(names) == len(row.cells) and all(map(eq, names, map(_column_name, row.cells)))
+        for names in header
     )
 
 

@@ -25,9 +25,9 @@ from fieldcam.formats.spreadsheets.sheets import (
     WORKBOOK_ERRORS,
     Address,
     Sheet,
+    check_limit,
     collect_rows,
     hide_linked_zero,
-    make_table_size_error,
 )
 
 if TYPE_CHECKING:
@@ -60,8 +60,7 @@ def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
     styles: dict[str, set[str]] = {}
     for event, element in iterparse(content, ("start", "end"), forbid_dtd=True):
         if event == "start" and element.tag == f"{_TABLE}table":
-            if len(read) == MAX_SHEETS:
-                raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
+            check_limit(name, len(read) + 1, MAX_SHEETS, "sheets")
             read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip(), styles))
         elif event == "end" and element.tag == f"{_STYLE}style":
             styles[element.get(f"{_STYLE}name", "")] = name_ods_formats(element)
@@ -117,8 +116,7 @@ class _OdsRows:
         if not cells:
             return
         self._count(len(cells) * (times - 1))
-        if len(self._rows) + times > MAX_ROWS:
-            raise make_table_size_error(self.name, f"more than {MAX_ROWS:,} rows")
+        check_limit(self.name, len(self._rows) + times, MAX_ROWS, "rows")
         texts = [text for text, _ in cells]
         formats = {k: names for k, (_, cell) in enumerate(cells) if (names := self._look(cell, k))}
         for number in range(first, first + times):
@@ -166,8 +164,7 @@ class _OdsRows:
     def _count(self, more: int) -> None:
         """Add to the sheet's cell count, raising InputError beyond `MAX_CELLS`."""
         self._cells += more
-        if self._cells > MAX_CELLS:
-            raise make_table_size_error(self.name, f"more than {MAX_CELLS:,} cells")
+        check_limit(self.name, self._cells, MAX_CELLS, "cells")
 
 
 def _ods_cell_text(cell: Element, dates: set[str]) -> str:

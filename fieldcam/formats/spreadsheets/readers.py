@@ -11,9 +11,15 @@ from statistics import median
 from zipfile import ZipFile
 
 from fieldcam._util.limits import (
+    LAST_COLUMN,
+    LAST_ROW,
+    MAX_CELLS,
+    MAX_PADDED_BYTES,
+    MAX_ROWS,
     MAX_TEXT_BYTES,
     MAX_TITLE_ROWS,
     MAX_UNPACKED_BYTES,
+    MIB,
     TABLE,
     read_untrusted,
 )
@@ -24,8 +30,8 @@ from fieldcam.formats.spreadsheets.ods import read_ods_sheets
 from fieldcam.formats.spreadsheets.sheets import (
     WORKBOOK_ERRORS,
     Sheet,
+    check_limit,
     collect_rows,
-    make_table_size_error,
 )
 from fieldcam.formats.spreadsheets.xlsx import read_xlsx_sheets
 
@@ -42,17 +48,21 @@ _SAVE_AS_HINT = "Save it as .xlsx, .ods or CSV (UTF-8)."
 
 def read_csv_sheet(name: str, data: bytes) -> Sheet:
     """Parse CSV data, raising InputError if it is not text or has a malformed line."""
-    if len(data) > MAX_TEXT_BYTES:
-        raise make_table_size_error(name, f"more than {MAX_TEXT_BYTES >> 20} MB of text")
+    check_limit(name, len(data) / MIB, MAX_TEXT_BYTES // MIB, "MB of text")
     text = decode_text(data)
     if _NOT_TEXT.search(text):
         raise InputError(f"{name} is not UTF-8 text.", "Save it as CSV (UTF-8).")
+    check_limit(name, max(text.count("\n"), text.count("\r")), LAST_ROW, "lines")
     lines = text.splitlines()
     if lines and (declared := _SEPARATOR_LINE.fullmatch(lines[0].strip())):
         separator = declared[1]
         lines[0] = ""
     else:
         separator = _detect_separator(lines)
+    counts = [line.count(separator) + 1 for line in lines if line.strip(separator)]
+    check_limit(name, len(counts), MAX_ROWS, "rows")
+    check_limit(name, max(counts, default=0), LAST_COLUMN, "columns")
+    check_limit(name, sum(counts), MAX_CELLS, "cells")
     return Sheet(
         name, None, collect_rows(name, _csv_rows(name, lines, separator)), separator=separator
     )
@@ -68,9 +78,12 @@ def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple
     first = 1
     try:
         for row in reader:
+            if not any(row):  # Excel saves a million of these if they are formatted.
+                first = reader.line_num + 1
+                continue
             # Between two stray quotation marks, whole rows become one cell.
-            swallowed = max((cell.count(separator) for cell in row), default=0)
-            if reader.line_num > first and swallowed >= max(len(row) - 1, 2):
+            is_multiline = reader.line_num > first
+            if is_multiline and max(cell.count(separator) for cell in row) >= max(len(row) - 1, 2):
                 raise csv.Error(f"a quoted cell extends to line {reader.line_num}")
             yield reader.line_num, [unescape_formula(cell) for cell in row]
             first = reader.line_num + 1
@@ -110,11 +123,12 @@ def _read_zipped(name: str, data: bytes) -> list[Sheet]:
             parts = archive.infolist()
     except WORKBOOK_ERRORS as error:
         raise InputError(f"{name} is not a readable workbook.", _SAVE_AS_HINT) from error
-    if sum(part.file_size for part in parts) > MAX_UNPACKED_BYTES:
-        raise make_table_size_error(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
+    unpacked_mb = sum(part.file_size for part in parts) / MIB
     names = {part.filename for part in parts}
     if "content.xml" in names:
+        check_limit(name, unpacked_mb, MAX_UNPACKED_BYTES // MIB, "MB")
         return read_ods_sheets(name, data)
     if "[Content_Types].xml" in names:
+        check_limit(name, unpacked_mb, MAX_PADDED_BYTES // MIB, "MB")
         return read_xlsx_sheets(name, data)
     raise InputError(f"{name} is an archive, not a workbook.", _SAVE_AS_HINT)

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from fieldcam._util.limits import MAX_ROUTE_ROWS
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
@@ -25,7 +26,7 @@ from fieldcam.formats.spreadsheets.headers import (
 )
 from fieldcam.formats.spreadsheets.layouts import find_summary_rows
 from fieldcam.formats.spreadsheets.readers import read_sheets
-from fieldcam.formats.spreadsheets.sheets import Problems, parse_whole_number
+from fieldcam.formats.spreadsheets.sheets import Problems, check_limit, parse_whole_number
 from fieldcam.formats.spreadsheets.trees import (
     find_setting_columns,
     is_treatment_heading,
@@ -82,7 +83,7 @@ def _find_route_table(path: Path) -> HeadedTable:
     filled = [sheet for sheet in read_sheets(path) if sheet.rows]
     if not filled:
         raise InputError(f"{path.name} is empty.", _COLUMNS_HINT)
-    found = [table for sheet in filled if (table := find_table(sheet, _is_heading)) is not None]
+    found = [table for sheet in filled if (table := find_table(sheet, _is_heading, MAX_ROUTE_ROWS))]
     if len(found) > 1:
         sheets = ", ".join(table.sheet.title or "" for table in found)
         raise InputError(f"More than one sheet of {path.name} contains a route: {sheets}.")
@@ -90,6 +91,7 @@ def _find_route_table(path: Path) -> HeadedTable:
         return found[0]
     first = filled[0].rows[0].cells  # A tree and a tag number need no heading.
     if len(filled) == 1 and len(first) == 2 and parse_whole_number(first[1]) is not None:
+        check_limit(path.name, len(filled[0].rows), MAX_ROUTE_ROWS, "rows")
         return build_table(filled[0], 0, 0, ["tree", "tag"])
     top = " ".join(filter(None, first))[:60]
     raise InputError(f"{path.name} has no route header. It begins with {top!r}.", _COLUMNS_HINT)

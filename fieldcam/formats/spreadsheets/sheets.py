@@ -9,7 +9,7 @@ from string import ascii_uppercase
 from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile
 
-from fieldcam._util.limits import MAX_ROWS
+from fieldcam._util.limits import MAX_COLUMNS, MAX_ROWS
 from fieldcam.errors import InputError, OpenPartsError
 
 MAX_LISTED = 100
@@ -95,8 +95,8 @@ def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[
             stripped.pop()
         if not stripped:
             continue
-        if len(found) == MAX_ROWS:
-            raise make_table_size_error(name, f"more than {MAX_ROWS:,} rows")
+        check_limit(name, len(found) + 1, MAX_ROWS, "rows")
+        check_limit(name, len(stripped) - stripped.count(""), MAX_COLUMNS, "columns")
         found.append(SheetRow(number, tuple(stripped)))
     return tuple(found)
 
@@ -106,9 +106,13 @@ def hide_linked_zero(text: str, is_formula: bool) -> str:
     return "" if is_formula and text in ("0", "0.0") else text
 
 
-def make_table_size_error(name: str, excess: str) -> InputError:
-    """Return the error for a table that has `excess`, such as "more than 5 rows"."""
-    return InputError(f"{name} has {excess}, which exceeds the limit for one block.")
+def check_limit(name: str, count: float, limit: int, unit: str) -> None:
+    """Raise InputError if the table `name` has too many of a unit, such as "rows"."""
+    if count > limit:
+        raise InputError(
+            f"{name} has more than {limit:,} {unit}, which is the limit.",
+            "Save each block and season in a file of its own, without other data.",
+        )
 
 
 def parse_whole_number(text: str) -> int | None:

@@ -5,12 +5,11 @@ from dataclasses import dataclass, replace
 from datetime import date
 from statistics import median
 
-from fieldcam._util.limits import MAX_FRUITS
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.dates import Calendar
 from fieldcam.formats.spreadsheets.layouts import CaliperCell, Placeholder
-from fieldcam.formats.spreadsheets.sheets import Problems, make_table_size_error
+from fieldcam.formats.spreadsheets.sheets import Problems
 from fieldcam.formats.spreadsheets.trees import RowSettings, name_trees
 from fieldcam.types import Presence, SizeSource, Tree
 
@@ -93,8 +92,6 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
     Returns:
         The cells, with each impossible size replaced by "not measured".
     """
-    if len({(fruit.tree, fruit.cluster, fruit.fruit) for fruit in sizes}) > MAX_FRUITS:
-        raise make_table_size_error(name, f"more than {MAX_FRUITS:,} fruits")
     by_day: dict[date, list[FruitOnDay]] = {}
     for fruit in sizes:
         if fruit.diameter_mm is not None:

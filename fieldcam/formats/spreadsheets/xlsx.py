@@ -14,7 +14,10 @@ from zipfile import ZipFile
 from fieldcam._util.limits import (
     LAST_ROW,
     MAX_CELLS,
+    MAX_ROWS,
     MAX_SHEETS,
+    MAX_UNPACKED_BYTES,
+    MIB,
 )
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.formats import (
@@ -28,15 +31,18 @@ from fieldcam.formats.spreadsheets.sheets import (
     UNCALCULATED,
     WORKBOOK_ERRORS,
     Sheet,
+    check_limit,
     collect_rows,
     hide_linked_zero,
-    make_table_size_error,
 )
 
 if TYPE_CHECKING:
     from openpyxl.cell.read_only import ReadOnlyCell
     from openpyxl.worksheet._read_only import ReadOnlyWorksheet
 
+_NUMBERED_ROW = b'<row r="'
+"""Removing a row without a number would move the later ones."""
+_EMPTY_ROW = re.compile(_NUMBERED_ROW + rb"[^>]*(?:/>|>(?:<c [^>]*(?:/>|></c>))*</row>)")
 _STRICT = re.compile(rb"http://purl\.oclc\.org/ooxml/(\w+)/")
 """The namespaces of Strict Open XML (ISO/IEC 29500), whose cells are those of ordinary Excel."""
 
@@ -57,7 +63,7 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
     """Parse an Excel workbook's sheets, raising InputError if there are too many."""
     from openpyxl import load_workbook
 
-    data = _convert_strict(data)
+    data = _repack(name, data)
     # Load twice, to get both the formulas and their cached values.
     with (
         closing(
@@ -66,25 +72,38 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
         closing(load_workbook(BytesIO(data), read_only=True)) as written,
         ZipFile(BytesIO(data)) as archive,
     ):
-        if len(values.worksheets) > MAX_SHEETS:
-            raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
+        check_limit(name, len(values.worksheets), MAX_SHEETS, "sheets")
         both = zip(values.worksheets, written.worksheets, strict=True)
         return [_parse_xlsx_sheet(name, archive, sheet, formulas) for sheet, formulas in both]
 
 
-def _convert_strict(data: bytes) -> bytes:
-    """Return a workbook with the ordinary namespaces, which are the only ones in openpyxl."""
-    converted = BytesIO()
-    with ZipFile(BytesIO(data)) as archive, ZipFile(converted, "w") as copy:
-        names = set(archive.namelist())
-        if not any(
-            _STRICT.search(archive.read(member)) for member in names if member.endswith(".rels")
-        ):
-            return data
-        for member in names:
-            ordinary = rb"http://schemas.openxmlformats.org/\1/2006/"
-            copy.writestr(member, _STRICT.sub(ordinary, archive.read(member)))
-    return converted.getvalue()
+def _repack(name: str, data: bytes) -> bytes:
+    """Return a workbook without empty rows or strict namespaces, or raise if it is too large.
+
+    openpyxl would take a minute for the rows of a sheet that is formatted to the bottom.
+    """
+    repacked = BytesIO()
+    with ZipFile(BytesIO(data)) as archive, ZipFile(repacked, "w") as copy:
+        for member in dict.fromkeys(archive.namelist()):
+            rows = cells = 0
+            with archive.open(member) as source, copy.open(member, "w") as target:
+                while block := source.read(MIB):
+                    kept = _drop_empty_rows(block)
+                    target.write(_STRICT.sub(rb"http://schemas.openxmlformats.org/\1/2006/", kept))
+                    rows += kept.count(b"</row>")
+                    cells += kept.count(b"<c ")
+                    check_limit(name, rows, MAX_ROWS, "rows")
+                    check_limit(name, cells, MAX_CELLS, "cells")
+                    check_limit(name, repacked.tell() / MIB, MAX_UNPACKED_BYTES // MIB, "MB")
+    return repacked.getvalue()
+
+
+def _drop_empty_rows(block: bytes) -> bytes:
+    """Remove the whole rows without a value from a piece of a sheet's XML."""
+    first, last = block.find(_NUMBERED_ROW), block.rfind(_NUMBERED_ROW)
+    rows = block[first:last]
+    has_values = any(tag in rows for tag in (b"v>", b"is>", b"f>"))  # This saves most of the time.
+    return block[:first] + (_EMPTY_ROW.sub(b"", rows) if has_values else b"") + block[last:]
 
 
 def _parse_xlsx_sheet(
@@ -123,7 +142,7 @@ def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, Seque
     cells = 0
     for number, row in enumerate(sheet.rows, start=1):
         cells += len(row)
-        if cells > MAX_CELLS or number > LAST_ROW:
-            raise make_table_size_error(name, f"more than {MAX_CELLS:,} cells")
+        check_limit(name, cells, MAX_CELLS, "cells")
+        check_limit(name, number, LAST_ROW, "lines")
         if row:
             yield number, row

@@ -1,6 +1,6 @@
 """Spreadsheet tables: dates are parsed together, and reading has bounded cost."""
 
-from datetime import date
+from datetime import date, timedelta
 from io import BytesIO
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
@@ -13,10 +13,12 @@ from support.processes import limit_cpu_time
 
 from fieldcam.errors import InputError
 from fieldcam.formats.output import escape_formula, format_csv, unescape_formula
+from fieldcam.formats.spreadsheets.calipers import read_calipers
 from fieldcam.formats.spreadsheets.dates import Calendar, DateCell
 from fieldcam.formats.spreadsheets.dates import parse_dates as calendar_of
 from fieldcam.formats.spreadsheets.readers import read_sheets
-from fieldcam.formats.spreadsheets.sheets import Problems
+from fieldcam.formats.spreadsheets.routes import read_route
+from fieldcam.formats.spreadsheets.sheets import UNCALCULATED, Problems
 
 DAY = date(2026, 5, 10)
 
@@ -278,7 +280,11 @@ HOSTILE = {
     "entities": (opendocument("", dtd=BOMB), "is not a readable spreadsheet"),
     "an archive of something else": (archive(readme=b"x"), "is an archive, not a workbook"),
     "a great part": (archive(content__xml=bytes(80 << 20)), "has more than 64 MB"),
-    "long text": (b"1,2\n" * (5 << 20), "has more than 16 MB of text"),
+    "long text": (b"1,2\n" * (9 << 20), "has more than 32 MB of text"),
+    "empty lines": (b"\n" * (5 << 20), "has more than 1,048,576 lines"),
+    "filled columns": (b"1," * 5_000, "has more than 1,000 columns"),
+    "empty columns": (b"1" + b"," * 10**6, "has more than 16,384 columns"),
+    "Excel rows": (workbook_of("<row><c><v>1</v></c></row>" * 200_001), "more than 200,000 rows"),
     "many lines": (b"1\n" * 300_000, "has more than 200,000 rows"),
 }
 
@@ -297,6 +303,54 @@ def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
     path.write_bytes(workbook_of("<row><c><v>1</v></c></row>" + "<row><c/></row>" * 20_000))
     (sheet,) = read_sheets(path)
     assert [(row.number, row.cells) for row in sheet.rows] == [(1, ("1",))]
+
+
+@pytest.mark.integration
+def test_rows_that_are_formatted_to_the_bottom_do_not_count(tmp_path: Path) -> None:
+    empty = '<row r="{0}"><c r="A{0}" s="0"/><c r="B{0}" s="0"/><c r="C{0}" s="0"></c></row>'
+    rows = [empty.format(number) for number in range(1, 1_000_001)]
+    filled = {1: "<v>8</v>", 300_000: "<f>A1</f>", 1_000_000: "<v>9</v>"}
+    for number, content in filled.items():
+        rows[number - 1] = f'<row r="{number}"><c r="A{number}">{content}</c></row>'
+    (path := tmp_path / "gala.xlsx").write_bytes(workbook_of("".join(rows)))
+    (sheet,) = read_sheets(path)
+    found = {row.number: row.cells for row in sheet.rows}
+    assert found == {1: ("8",), 300_000: (UNCALCULATED,), 1_000_000: ("9",)}
+
+
+def list_days(count: int) -> list[str]:
+    return [str(date(2025, 1, 1) + timedelta(days)) for days in range(count)]
+
+
+LONG = "date,cluster,fruit,diameter_mm\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "excess"),
+    [
+        (f"cluster,fruit,{','.join(list_days(101))}\n1,1{',8' * 101}", "100 dates"),
+        (LONG + "".join(f"{day} 9:30,1,1,8\n" for day in list_days(101)), "100 dates"),
+        (f"cluster,fruit,{','.join(list_days(100))}\n" + "1,1,8\n" * 2001, "200,000 sizes"),
+    ],
+    ids=["wide", "long", "sizes"],
+)
+def test_too_many_dates_or_sizes_are_refused(tmp_path: Path, text: str, excess: str) -> None:
+    (path := tmp_path / "gala.csv").write_text(text)
+    with pytest.raises(InputError, match=f"more than {excess}"):
+        read_calipers(path)
+
+
+def test_times_of_one_day_count_as_one_date(tmp_path: Path) -> None:
+    rows = (f"2026-05-10 9:{k // 60:02}:{k % 60:02},{k},1,8\n" for k in range(1, 200))
+    (path := tmp_path / "gala.csv").write_text(LONG + "".join(rows))
+    assert {cell.day for cell in read_calipers(path).cells} == {DAY}
+
+
+@pytest.mark.parametrize("header", ["tree,tag\n", ""])
+def test_overlong_route_is_refused(tmp_path: Path, header: str) -> None:
+    (path := tmp_path / "route.csv").write_text(header + "1,1\n" * 5001)
+    with pytest.raises(InputError, match="more than 5,000 rows"):
+        read_route(path)
 
 
 @pytest.mark.integration
