@@ -62,13 +62,14 @@ def format_sd(sd_mm: float | None) -> str:
 def decode_text(content: bytes) -> str:
     """Decode a text file that a person saved, without its byte order mark.
 
-    Among all encodings, a detector chooses badly for a file that is mostly digits. Latin-1 accepts
-    any bytes, so a binary file is left for its parser to refuse.
+    The first encoding that fits is used, because the detector's ranking prefers Windows-1252 for
+    some UTF-8 tables. Latin-1 fits any bytes, so a binary file is left for its parser to refuse.
     """
     from charset_normalizer import from_bytes
 
     encodings = ["utf_8", "utf_16", "cp1252", "latin_1"]
-    return str(from_bytes(content, cp_isolation=encodings, threshold=math.inf).best())
+    matches = from_bytes(content, cp_isolation=encodings, threshold=math.inf)
+    return str(min(matches, key=lambda match: encodings.index(match.encoding)))
 
 
 def escape_surrogates(text: str) -> str:
