@@ -21,7 +21,7 @@ from fieldcam.errors import (
 
 Parsed = TypeVar("Parsed")
 
-MIB = 2**20
+KIB, MIB = 2**10, 2**20
 IN_USE_HINT = "If another program, such as Excel, has it open, close it. Or check its permissions."
 """Windows reports an open file as a permission error."""
 WAIT_PER_CPU_S = 6
@@ -55,7 +55,8 @@ CALIBRATION = FileLimits("calibration file", MIB, CalibrationError)
 TARBALL = FileLimits("calibration file", 512 * MIB, CalibrationError)
 """A calibration archive includes its source images."""
 RIG_FILE = FileLimits("stereo camera description", MIB)
-CAMERA_SETTINGS = FileLimits("camera settings file", MIB, CameraSettingsError)
+CAMERA_SETTINGS = FileLimits("camera settings file", 12 * KIB, CameraSettingsError)
+"""All settings with comments take 2 KB. tomllib's memory grows with the square of a key's parts."""
 BUNDLED_FILE = FileLimits("settings or log file for a probe's bundle", 16 * MIB)
 FEATURES = FileLimits("feature file", 16 * MIB, FeatureFileError)
 """GenICam XML, compressed or not. The largest known file is 4 MiB."""
@@ -67,7 +68,7 @@ LOG = FileLimits("sync log file", 256 * MIB)
 RECEIPT = FileLimits("receipt from an office", 64 * MIB)
 """About 130 bytes per 25 results of a device."""
 REMOTE_ID_FILE = FileLimits("remote ID file", 64)
-PUBLIC_KEY = FileLimits("public key", 16 * 1024)
+PUBLIC_KEY = FileLimits("public key", 16 * KIB)
 
 MAX_PIXELS = 25_000_000
 """Per image. The stereo camera has 1.6 million, and segmenting at this limit takes 2.4 GB."""
@@ -155,7 +156,11 @@ def open_untrusted(path: Path, limits: FileLimits) -> Iterator[BinaryIO]:
 
 def make_size_error(name: str, limits: FileLimits) -> Exception:
     """Return the error for a file that exceeds its size limit, such as while unpacking."""
-    return limits.make_error(f"{name} is too large to be {limits.name_with_article}.")
+    size = limits.max_bytes
+    limit = f"{size // MIB} MB" if size >= MIB else f"{size:,} bytes"
+    return limits.make_error(
+        f"{name} is too large to be {limits.name_with_article}.", f"The limit is {limit}."
+    )
 
 
 def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:

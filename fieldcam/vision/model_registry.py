@@ -248,7 +248,7 @@ def _read_sidecar(source: Path) -> dict[str, Any]:
         )
     try:
         metadata = json.loads(path.read_bytes())
-    except (OSError, ValueError) as error:
+    except (OSError, ValueError, RecursionError) as error:
         raise InputError(f"Cannot read {path} as JSON: {error}.") from error
     if not isinstance(metadata, dict):
         raise InputError(f"{path} must contain one JSON object.")
@@ -305,7 +305,7 @@ def _read_manifest(folder: Path) -> dict[str, Any]:
             f"Cannot read the model manifest {path}: {error.strerror}.",
             "Reinstall fieldcam.",
         ) from error
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise ModelError(
             f"The model manifest {path} is corrupted: {error}.",
             "Reinstall fieldcam or, for custom networks, remove that folder and add them again.",

@@ -8,7 +8,10 @@ from pathlib import Path
 import pytest
 
 from fieldcam._util.limits import CALIBRATION, MIB, FileLimits, read_in_subprocess, read_untrusted
-from fieldcam.errors import CalibrationError, InputError
+from fieldcam.camera.rig.settings import load_settings
+from fieldcam.errors import CalibrationError, FieldcamError, InputError
+from fieldcam.storage.store.folder import read_data_kind
+from fieldcam.vision.model_registry import find_models
 
 SMALL = FileLimits("note", 10)
 HERE = Path(__file__).resolve().parent
@@ -31,7 +34,7 @@ def test_file_is_read_completely(tmp_path: Path) -> None:
 def test_oversized_file_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"0123456789a")
-    with pytest.raises(InputError, match="too large to be a note"):
+    with pytest.raises(InputError, match=r"too large to be a note\. The limit is 10 bytes"):
         read_untrusted(path, SMALL)
 
 
@@ -49,6 +52,26 @@ def test_non_regular_file_is_rejected_immediately(tmp_path: Path) -> None:
     for path, sentence in cases.items():
         with pytest.raises(CalibrationError, match=sentence):
             read_untrusted(path, CALIBRATION)
+
+
+DEEP = "[" * 100_000 + "]" * 100_000
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "read"),
+    [
+        ("fieldcam-data.json", DEEP, read_data_kind),
+        ("manifest.json", DEEP, lambda folder: find_models(None, folder)),
+        ("camera.toml", ".".join("a" * 20_000) + " = 1", load_settings),
+    ],
+    ids=["marker", "manifest", "settings"],
+)
+def test_deeply_nested_file_is_refused(
+    tmp_path: Path, name: str, content: str, read: Callable[[Path], object]
+) -> None:
+    (tmp_path / name).write_text(content)
+    with pytest.raises(FieldcamError, match=f"{name}.*(recursion|too large)"):
+        read(tmp_path)
 
 
 def length_of(path: Path) -> int:

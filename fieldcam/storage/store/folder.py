@@ -321,7 +321,7 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
     except OSError as error:
         hint = _CHOWN_HINT.format(marker.parent) if isinstance(error, PermissionError) else ""
         raise StorageError(f"Cannot read {marker}: {error.strerror}.", hint) from error
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise StorageError(f"Cannot read {marker}: {error}.", _RECREATE_HINT) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
         raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)

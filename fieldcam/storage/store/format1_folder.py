@@ -64,7 +64,7 @@ def _read_marker(old: Path) -> tuple[DataKind, Path]:
         marker = json.loads((old / MARKER_NAME).read_bytes())
         is_format_1 = marker["schema"] == 1
         found = DataKind(marker["kind"]), old / marker.get("database", DATABASE_NAME)
-    except (OSError, ValueError, KeyError, TypeError) as error:
+    except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
         raise InputError(
             f"{old} is not a data folder, because it has no valid {MARKER_NAME}.",
             "Restore a backup or an inbox of fieldcam 0.4.0 with that version first.",
