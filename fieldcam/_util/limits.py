@@ -90,6 +90,8 @@ MAX_LISTING_S = 60.0
 
 MAX_TEXT_BYTES = 32 * MIB
 """Per CSV table."""
+MAX_XLS_BYTES = 16 * MIB
+"""Per Excel 97-2003 workbook, whose sheets have at most 65,536 rows."""
 MAX_UNPACKED_BYTES = 64 * MIB
 """For all parts of a workbook together, without its empty rows."""
 MAX_PADDED_BYTES = 512 * MIB

@@ -22,6 +22,7 @@ _TELLING_FORMAT = re.compile(r'^[^;]*(?:\[[A-Za-z]{3,}\d*\]|"(?! ?mm")[^"]*[A-Za
 """A number format that adds a color or a word to positive numbers."""
 _NEARLY_BLACK = 0x33
 """Pasted text is often this dark, which nobody would choose as a marking."""
+_NORMAL_WEIGHT = 400
 PICTURE = "(a picture)"
 """What stands for a picture among a sheet's texts, because it may show a legend."""
 _PAGE_FIELD = re.compile(r'(?:Page )?&P(?: of &N)?|&"[^"]*"|&K\w{6}|&\d+|&[A-Za-z]')
@@ -113,9 +114,14 @@ def read_xlsx_texts(archive: ZipFile, part: str) -> tuple[str, ...]:
     if b"Header>" in xml or b"Footer>" in xml or b" prompt=" in xml:
         root = fromstring(xml)
         margins = map(join_text, root.iterfind("{*}headerFooter/*"))
-        texts += [_PAGE_FIELD.sub("", margin).strip() for margin in margins]
+        texts += map(strip_page_fields, margins)
         texts += [element.get("prompt", "") for element in root.iterfind(".//{*}dataValidation")]
     return tuple(filter(None, texts))
+
+
+def strip_page_fields(margin: str) -> str:
+    """Return the words of a page header or footer."""
+    return _PAGE_FIELD.sub("", margin).strip()
 
 
 def _iter_linked(archive: ZipFile, part: str, kind: str) -> Iterator[Element]:
@@ -140,6 +146,36 @@ def _parse_address(name: str) -> Address:
 def join_text(element: Element) -> str:
     """Return all the text within an XML element, with single spaces."""
     return " ".join("".join(element.itertext()).split())
+
+
+def name_xls_formats(sheet: Any, row: int, column: int) -> set[str]:
+    """Return the formats of a cell in xlrd's sheet, by its zero-based position."""
+    book = sheet.book
+    style = book.xf_list[sheet.cell_xf_index(row, column)]
+    number_format = book.format_map[style.format_key].format_str or ""
+    styles = {
+        STRUCK: style.border.diag_line_style and (style.border.diag_up or style.border.diag_down),
+        f"number format {number_format}": _TELLING_FORMAT.search(number_format),
+    }
+    names = {name for name, is_used in styles.items() if is_used}
+    colors = (
+        [("fill", style.background.pattern_colour_index)] if style.background.fill_pattern else []
+    )
+    runs = sheet.rich_text_runlist_map.get((row, column), ())
+    for index in (style.font_index, *(index for _, index in runs)):
+        font = book.font_list[index]
+        styles = {
+            STRUCK: font.struck_out,
+            "bold": font.weight > _NORMAL_WEIGHT,
+            "italic": font.italic,
+            "underline": font.underline_type,
+        }
+        names.update(name for name, is_used in styles.items() if is_used)
+        colors.append(("text", font.colour_index))
+    for kind, index in colors:
+        if rgb := book.colour_map.get(index):
+            names |= _name_color(kind, bytes(rgb).hex().upper())
+    return names
 
 
 def name_ods_formats(style: Element) -> set[str]:

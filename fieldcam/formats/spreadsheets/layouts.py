@@ -162,7 +162,7 @@ def parse_size_cell(text: str, location: str) -> SizeCell:
     if text == UNCALCULATED:
         raise InputError(
             f"{location}: the formula has no computed value.",
-            "Open the workbook in a spreadsheet program and save it.",
+            "Open the workbook in a spreadsheet program and save it as .xlsx.",
         )
     if (number := _DECIMAL.fullmatch(text)) is None:
         problem = f"{quote(text)} is not a diameter in mm."

@@ -28,6 +28,7 @@ from fieldcam.errors import InputError
 from fieldcam.formats.output import unescape_formula
 from fieldcam.formats.spreadsheets.ods import read_ods_sheets
 from fieldcam.formats.spreadsheets.sheets import (
+    SAVE_AS_HINT,
     WORKBOOK_ERRORS,
     Sheet,
     check_limit,
@@ -43,7 +44,6 @@ _NOT_TEXT = re.compile("[\0\x81\x8d\x8f\x90\x9d]")
 _ZIP = b"PK\x03\x04"
 _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
 """The signature of Excel 97-2003 files and of encrypted modern ones."""
-_SAVE_AS_HINT = "Save it as .xlsx, .ods or CSV (UTF-8)."
 
 
 def read_csv_sheet(name: str, data: bytes) -> Sheet:
@@ -110,9 +110,9 @@ def read_sheets(path: Path) -> list[Sheet]:
     if data.startswith(_ZIP):
         return _read_zipped(name, data)
     if data.startswith(_OLD_OFFICE):
-        raise InputError(
-            f"{name} is an Excel 97-2003 workbook or is password-protected.", _SAVE_AS_HINT
-        )
+        from fieldcam.formats.spreadsheets.xls import read_xls_sheets  # It loads xlrd.
+
+        return read_xls_sheets(name, data)
     return [read_csv_sheet(name, data)]
 
 
@@ -122,7 +122,7 @@ def _read_zipped(name: str, data: bytes) -> list[Sheet]:
         with ZipFile(BytesIO(data)) as archive:
             parts = archive.infolist()
     except WORKBOOK_ERRORS as error:
-        raise InputError(f"{name} is not a readable workbook.", _SAVE_AS_HINT) from error
+        raise InputError(f"{name} is not a readable workbook.", SAVE_AS_HINT) from error
     unpacked_mb = sum(part.file_size for part in parts) / MIB
     names = {part.filename for part in parts}
     if "content.xml" in names:
@@ -131,4 +131,4 @@ def _read_zipped(name: str, data: bytes) -> list[Sheet]:
     if "[Content_Types].xml" in names:
         check_limit(name, unpacked_mb, MAX_PADDED_BYTES // MIB, "MB")
         return read_xlsx_sheets(name, data)
-    raise InputError(f"{name} is an archive, not a workbook.", _SAVE_AS_HINT)
+    raise InputError(f"{name} is an archive, not a workbook.", SAVE_AS_HINT)

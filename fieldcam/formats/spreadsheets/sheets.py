@@ -16,6 +16,7 @@ MAX_LISTED = 100
 """A table with more problems than this has one systematic fault, which the first few show."""
 MAX_PER_PART = 5
 MAX_QUOTED_CHARS = 40
+SAVE_AS_HINT = "Save it as .xlsx, .ods or CSV (UTF-8)."
 UNCALCULATED = "#UNCALCULATED"
 """The text of a formula without a computed value, which is an error only where it is used."""
 STRUCK = "struck-out"

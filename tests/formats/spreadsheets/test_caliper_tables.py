@@ -236,7 +236,7 @@ def test_file_type_is_detected_from_content(tmp_path: Path) -> None:
         (b"", "is empty"),
         (b"no workbook", "has no caliper table header. It begins with 'no workbook'"),
         (b"PK\x03\x04", "is not a readable workbook"),
-        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an Excel 97-2003 workbook or is password"),
+        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "is password-protected"),
         (b"%PDF-1.4\0\xff", "is not UTF-8 text"),
     ],
 )

@@ -38,7 +38,7 @@ from fieldcam.workflows.walk.setup import (
 Change = Callable[[], str]
 """A function that writes a change and returns a status message."""
 SEASON_RANGE = (1900, 2200)
-TABLE_SUFFIXES = (".csv", ".txt", ".tsv", ".xlsx", ".ods")
+TABLE_SUFFIXES = (".csv", ".txt", ".tsv", ".xlsx", ".xls", ".ods")
 GIRTH = Setting.TRUNK_GIRTH_MM
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
