@@ -110,7 +110,7 @@ class Ports:
         self._media = media
         self._roots: list[Path] = []
         is_mount = os.path.ismount
-        patch.setattr(system, "MEDIA_FOLDERS", (media,))
+        patch.setattr(system.drives, "MEDIA_FOLDERS", (media,))
         patch.setattr(system, "list_media_drives", lambda: sorted(self._roots))
         patch.setattr("os.path.ismount", lambda path: Path(path) in self._roots or is_mount(path))
         give_disks(patch, self._identify_disk)

@@ -123,7 +123,10 @@ def _iter_pulls(drive: _Drive) -> Iterator[Pull]:
         on_drive.ingest(inbox)
 
     def sync_with_one_flush() -> None:
-        with patch("fieldcam._util.system.flush_entry"):
+        with (
+            patch("fieldcam._util.system.files.flush_entry"),
+            patch("fieldcam._util.system.flush_entry"),
+        ):
             laptop.send(drive.root / "control")
 
     actions: dict[str, Callable[[], object]] = {

@@ -71,15 +71,15 @@ def test_blocked_rename_is_retried_and_then_keeps_the_old_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, refusals: int
 ) -> None:
     (path := tmp_path / "sizes.xlsx").write_bytes(b"old")
-    replace, attempts = system._replace, iter(range(10))
+    replace, attempts = system.files._replace, iter(range(10))
 
     def blocked(source: Path, target: Path) -> None:
         if next(attempts) < refusals:
             raise PermissionError(13, "Access is denied")
         replace(source, target)
 
-    monkeypatch.setattr(system, "RENAME_DELAYS_S", (0, 0))
-    monkeypatch.setattr(system, "_replace", blocked)
+    monkeypatch.setattr(system.files, "RENAME_DELAYS_S", (0, 0))
+    monkeypatch.setattr(system.files, "_replace", blocked)
     if refusals == 2:
         write_target(path, b"new")
     else:
@@ -92,7 +92,7 @@ def test_blocked_rename_is_retried_and_then_keeps_the_old_file(
 def test_name_that_windows_refuses_is_an_error_there(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    monkeypatch.setattr(system, "IS_WINDOWS", True)
+    monkeypatch.setattr(system.files, "_IS_WINDOWS", True)
     with pytest.raises(InputError, match="Windows"):
         write_target(tmp_path / name, b"")
     write_target(tmp_path / "control.csv", b"")
@@ -223,6 +223,6 @@ def test_internal_disks_are_not_drives(tmp_path: Path, monkeypatch: pytest.Monke
         write_durably(disk / f"{name}p1/partition", b"1")
         (tmp_path / f"{name}p1").symlink_to(disk / f"{name}p1")
         mounts.append(Mock(device=f"/dev/{name}p1", mountpoint=f"/media/{name}", opts="rw"))
-    monkeypatch.setattr(system, "BLOCK_DEVICES", tmp_path)
+    monkeypatch.setattr(system.drives, "BLOCK_DEVICES", tmp_path)
     monkeypatch.setattr(psutil, "disk_partitions", lambda: mounts)
     assert [root.name for root in system.list_media_drives()] == ["E", "mmcblk1", "sdb"]

@@ -80,7 +80,7 @@ def test_unreachable_remotes_do_not_block_others(
     back_up(laptop, stick / "fieldcam")
     back_up(laptop, tmp_path / "copy")
     (stick / "fieldcam").rename(tmp_path / "away")
-    monkeypatch.setattr("fieldcam._util.system.MEDIA_FOLDERS", (tmp_path / "media",))
+    monkeypatch.setattr("fieldcam._util.system.drives.MEDIA_FOLDERS", (tmp_path / "media",))
     laptop.walk(21)
     assert main(["--data", str(laptop.path), "sync"]) == ExitCode.OK
     assert "does not exist. Plug in" in capsys.readouterr().err

@@ -91,7 +91,7 @@ def test_partitions_and_volumes_of_one_drive_are_one_disk(
         f"/dev/sdz2 {one} btrfs subvol=/home\n/dev/sdz2 {other} btrfs subvol=/\n"
         f"/dev/sdy1 {third} btrfs subvol=/\n"
     )
-    monkeypatch.setattr("fieldcam._util.system.MOUNTS", mounts)
+    monkeypatch.setattr("fieldcam._util.system.drives.MOUNTS", mounts)
     assert identify_disk(one) == identify_disk(other) != identify_disk(third)
 
 
@@ -223,7 +223,7 @@ def test_memory_or_a_view_of_a_disk_is_not_another_disk(
     inbox.mkdir()
     mounts = tmp_path / "mounts"
     mounts.write_text(f"/dev/sdz2 / ext4 rw\nnone {inbox} {file_system} rw\n")
-    monkeypatch.setattr("fieldcam._util.system.MOUNTS", mounts)
+    monkeypatch.setattr("fieldcam._util.system.drives.MOUNTS", mounts)
     assert identify_disk(inbox) != identify_disk(tmp_path)
     laptop = Laptop(tmp_path / "one")
     laptop.walk(11)

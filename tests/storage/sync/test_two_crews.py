@@ -285,7 +285,7 @@ def test_a_drive_letter_without_a_drive_is_not_mounted(
 ) -> None:
     drive = tmp_path / "E"
     monkeypatch.setattr("os.path.ismount", drive.__eq__)  # As Windows answers for E:\.
-    monkeypatch.setattr(system, "is_media_path", lambda _: True)
+    monkeypatch.setattr(system.drives, "is_media_path", lambda _: True)
     assert not system.is_mounted(drive / "inbox")
     drive.mkdir()
     assert system.is_mounted(drive / "inbox")

@@ -88,7 +88,7 @@ def test_empty_mount_point_gets_neither_a_sync_nor_a_data_folder(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch, folder: str
 ) -> None:
     (stick := tmp_path / "media/STICK").mkdir(parents=True)
-    monkeypatch.setattr(system, "MEDIA_FOLDERS", (stick.parent,))
+    monkeypatch.setattr(system.drives, "MEDIA_FOLDERS", (stick.parent,))
     assert run(capsys, "--data", laptop.path, "sync", stick / folder)[0] == ExitCode.REMOTE
     with pytest.raises(StorageError, match="not mounted"):
         Laptop(stick / folder).walk(11)
