@@ -315,7 +315,8 @@ def _load_pair(
     left: StrPath | ImageU8, right: StrPath | ImageU8 | None, calibration: Path, rectify: bool
 ) -> tuple[StereoPair, Calibration]:
     """Return the rectified pair and its camera. Without `right`, `left` holds both sides."""
-    from fieldcam.formats.images import check_matches_calibration, find_damaged_sides
+    from fieldcam.formats.damage import find_damaged_sides
+    from fieldcam.formats.images import check_matches_calibration
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
     sides = {"left": _load_image("left", left)}

@@ -13,7 +13,8 @@ import numpy as np
 
 from fieldcam._util.cores import count_opencv_threads, count_threads
 from fieldcam.errors import CalibrationError, InputError
-from fieldcam.formats.images import decode_stored, find_damaged_sides
+from fieldcam.formats.damage import find_damaged_sides
+from fieldcam.formats.images import decode_stored
 from fieldcam.storage.store.captures import CaptureContent, load_raw, read_capture
 from fieldcam.types import (
     AnalysisResult,

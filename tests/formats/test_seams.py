@@ -9,7 +9,8 @@ from support.phones import encode
 from support.recordings import read_frames
 
 from export.simulator import BlockPlan, render_capture
-from fieldcam.formats.images import find_damaged_sides, read_image
+from fieldcam.formats.damage import find_damaged_sides
+from fieldcam.formats.images import read_image
 from fieldcam.formats.seams import has_seam
 from fieldcam.formats.video import VideoReader
 from fieldcam.types import ImageU8

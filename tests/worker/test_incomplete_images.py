@@ -8,7 +8,7 @@ from support.factories.evidence import codes, evidence
 from support.fake_pipeline import FakePipeline
 from support.recorded_pairs import save
 
-from fieldcam.formats.images import find_damaged_sides, has_hole, is_truncated
+from fieldcam.formats.damage import find_damaged_sides, has_hole, is_truncated
 from fieldcam.types import Calibration, Expectation, ImageU8, StereoPair
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.analyzer import VisionBackend

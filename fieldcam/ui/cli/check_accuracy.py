@@ -127,7 +127,8 @@ def _measure_photos(
     photos: Iterator[PairPaths], calibration: Path, is_raw: bool | None, data: Path | None
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
-    from fieldcam.formats.images import find_damaged_sides, read_views
+    from fieldcam.formats.damage import find_damaged_sides
+    from fieldcam.formats.images import read_views
     from fieldcam.vision.accuracy import measure_balls
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
     from fieldcam.vision.provider_selection import load_pipeline
