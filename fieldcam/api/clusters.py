@@ -340,7 +340,7 @@ class Scan:
     @property
     def problems(self) -> tuple[Reason, ...]:
         """Why a scan from `scan_video` should be filmed again, each with a `code` and a `text`."""
-        from fieldcam.workflows.importing.run import UNSIZED
+        from fieldcam.workflows.importing.reporting import UNSIZED
 
         if self._filmed is None:
             return ()

@@ -1,12 +1,11 @@
 """One import from its files to its report, for the app, the command line, the API and `scan`."""
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import CancelledError, Future, wait
 from contextlib import ExitStack, closing
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from datetime import date, timedelta
-from functools import cache as cache_results
 from functools import partial
 from itertools import groupby
 from pathlib import Path
@@ -19,30 +18,21 @@ from fieldcam._util.text import normalize_name
 from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
 from fieldcam.formats.capture_folders import CaptureFile, CaptureFolder, recording_day
 from fieldcam.formats.pair_files import read_pair_files
-from fieldcam.growth.visits import MIN_DAYS
-from fieldcam.growth.warnings import check_dates
-from fieldcam.report.growth_warnings import format_warning
 from fieldcam.season.commands.blocks import (
     check_tag_size_change,
     find_measured_tag_size_mm,
     find_season,
 )
 from fieldcam.season.commands.foreign_tags import OtherBlocks
-from fieldcam.season.commands.state import DisplayedCapture
-from fieldcam.season.queries.best_views import load_comparison
-from fieldcam.season.queries.history import check_size_coverage
 from fieldcam.storage.journal.entries import IMPORT_OPERATOR
-from fieldcam.storage.journal.season import Capture, Season, group_by_pass
+from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
-from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import (
     TAG_SIZE_MM,
     DataKind,
-    Presence,
     Reason,
-    ReasonCode,
     ScanState,
     Stop,
     WalkRoute,
@@ -56,15 +46,12 @@ from fieldcam.worker import submission
 from fieldcam.worker.submission import AnalysisService
 from fieldcam.workflows.importing.cache import Cache, open_cache
 from fieldcam.workflows.importing.candidates import (
-    INCOMPLETE,
     NewPass,
     PassAnalyzer,
-    StoredPass,
     ViewOrigin,
-    find_flaw,
     list_stored_passes,
-    locate_footage,
 )
+from fieldcam.workflows.importing.conclusion import Conclusion
 from fieldcam.workflows.importing.files import (
     Video,
     check_stereo_frames,
@@ -72,20 +59,17 @@ from fieldcam.workflows.importing.files import (
     find_files,
     name_files,
 )
-from fieldcam.workflows.importing.pair_folders import UNTAGGED, find_pair_folder
+from fieldcam.workflows.importing.pair_folders import find_pair_folder
 from fieldcam.workflows.importing.pool import WorkerPool
+from fieldcam.workflows.importing.reporting import FileLog, PassDescriber, check_block, list_retakes
 from fieldcam.workflows.importing.requests import (
-    FileReport,
-    ImportedScan,
     ImportReport,
     ImportRequest,
-    ImportRow,
     Outcome,
     Progress,
     Retake,
     Withdrawal,
 )
-from fieldcam.workflows.importing.storing import conclude_scan, exclude_pass, save_files, store_pass
 from fieldcam.workflows.importing.validation import Validator
 from fieldcam.workflows.importing.view_selection import Decoder, PassExtractor
 from fieldcam.workflows.importing.withdrawal import (
@@ -101,15 +85,6 @@ _PendingRead = tuple[list[VideoContents], dict[NewPass, Future[NewPass]]]
 """What each part of a recording shows, and the analysis of each of its passes."""
 POLL_S = 0.25
 NO_TAG = "No tag could be read in it."
-NOT_FILMED = Reason(
-    ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the frame."
-)
-AMBIGUOUS = Reason(
-    ReasonCode.WRONG_TAG, "It may be another cluster. Check its list in the app, and the tag."
-)
-UNSIZED = Reason(
-    ReasonCode.UNSIZED, "Most fruitlets have no size. Hold leaves aside and the card still."
-)
 
 
 def run_import(
@@ -130,7 +105,7 @@ def run_import(
         StorageError: If the data folder cannot be written.
         WorkerStoppedError: If the analysis cannot go on.
     """
-    files = _FileLog()
+    files = FileLog()
     folder = find_pair_folder(request)
     videos = [] if folder else _open_videos(request, files)
     with ExitStack() as stack:
@@ -196,60 +171,12 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
         return withdrawals
 
 
-def _check_block(season: Season | None) -> Iterator[str]:
-    """Yield warnings about a block's visit dates and inconsistent tag sizes."""
-    if season is None:
-        return
-    yield from map(format_warning, check_dates(sorted(season.visits), date.today()))
-    by_phone = (capture for capture in season.captures.values() if capture.taken.is_phone)
-    sizes_mm = sorted({season.get_tag_size_mm(capture) or TAG_SIZE_MM for capture in by_phone})
-    if len(sizes_mm) > 1:
-        yield (
-            f"The imports of this block have tag sizes from {sizes_mm[0]:g} to {sizes_mm[-1]:g} mm."
-            " If the tags are the same, enter their size in Setup, or the growth rates will be off."
-        )
-
-
-def _update_row(
-    row: ImportRow, outcome: Outcome, season: StoredSeason, scan: ImportedScan
-) -> ImportRow:
-    """Return a stored pass's row with its scan's pictures. `outcome` is the validator's."""
-    fruitlet_list = scan.listed
-    row = replace(row, strip=load_comparison(season, scan.tag_id, scan.day, fruitlet_list))
-    if scan.state is ScanState.BARE:
-        return replace(row, outcome=outcome, note="The cluster is bare.")
-    if fruitlet_list.is_interrupted:
-        return replace(row, outcome=Outcome.UNUSABLE, note=INCOMPLETE.text)
-    if fruitlet_list.is_empty:
-        photo = DisplayedCapture.load(season, season.captures[fruitlet_list.used[0]])
-        note = f"No fruitlet was found. Is the cluster bare? If so, add --bare {scan.tag_id}."
-        return replace(row, outcome=Outcome.UNUSABLE, note=note, empty_photo=photo)
-    if fruitlet_list.ambiguity is not None:
-        return replace(row, note=AMBIGUOUS.text)
-    return row
-
-
 def _get_label(store: Store | None, name: str) -> str:
     block = store and store.load_catalog().find_block(name)
     return block.label if block else normalize_name(name)
 
 
-@dataclass(slots=True)
-class _FileLog:
-    """The display name, outcome and error messages of each file of an import."""
-
-    names: dict[Path, str] = field(default_factory=dict)
-    outcomes: dict[Path, Outcome] = field(default_factory=dict)
-    """The outcome of a file that has no pass."""
-    notes: dict[Path, list[str]] = field(default_factory=dict)
-    cluster_notes: dict[Path, list[str]] = field(default_factory=dict)
-
-    def record(self, path: Path, outcome: Outcome, *texts: str) -> None:
-        self.outcomes[path] = outcome
-        self.notes.setdefault(path, []).extend(texts)
-
-
-def _open_videos(request: ImportRequest, files: _FileLog) -> list[Video]:
+def _open_videos(request: ImportRequest, files: FileLog) -> list[Video]:
     """Return the distinct videos in the order of their recording, and account for the rest."""
     paths = find_files(request.sources, request.data)
     files.names = name_files(paths)
@@ -289,7 +216,7 @@ class _ImportJob:
         store: Store | None,
         cache: Cache,
         services: Sequence[AnalysisService],
-        files: _FileLog,
+        files: FileLog,
         notify: Callable[[Progress], None],
     ) -> None:
         self._request = request
@@ -297,7 +224,6 @@ class _ImportJob:
         self._cache = cache
         self._files = files
         self._notify = notify
-        self._report = ImportReport()
         self._block = _get_label(store, request.block or "")
         self._season = find_season(store, self._block) if store else None
         self._measured_mm = self._resolve_tag_size()
@@ -315,7 +241,7 @@ class _ImportJob:
         self._validator = Validator(request, stored, seasons, set(), self._load_blocks)
         self._earlier: dict[Path, list[Capture]] = {}
         self._flaws: dict[tuple[date, int], Reason] = {}
-        self._flaw_of = cache_results(find_flaw)
+        self._describer = PassDescriber(self._validator)
         self._read: dict[Video, float] = {}
         self._done = 0.0
         """Both are fractions of the whole: what is read of each video, and what is analyzed."""
@@ -566,203 +492,46 @@ class _ImportJob:
         # The videos are read ahead, which takes less time than their analysis.
         done = (max(sum(self._read.copy().values()), self._done) + 3 * self._done) / 4
         self._notify(
-            Progress(min(done, 1.0), tuple(map(self._describe, self._validator.decisions)))
+            Progress(
+                min(done, 1.0), tuple(map(self._describer.describe, self._validator.decisions))
+            )
         )
-
-    def _describe(self, new: NewPass) -> ImportRow:
-        decision = self._validator.decisions[new]
-        row = ImportRow(
-            new.key,
-            new.name,
-            new.block,
-            self._get_analyzed(new).strip,
-            decision.outcome,
-            decision.note,
-            decision.hold_reason,
-        )
-        if flaw := self._find_flaw(new):
-            return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
-        return row
-
-    def _get_analyzed(self, new: NewPass) -> NewPass | StoredPass:
-        return new if new.results else self._validator.decisions[new].original or new
-
-    def _find_flaw(self, new: NewPass) -> Reason | None:
-        if self._validator.decisions[new].outcome not in (Outcome.MEASURED, Outcome.KNOWN):
-            return None
-        flaw = self._flaw_of(self._get_analyzed(new))
-        if flaw is not None and flaw.code is ReasonCode.NO_TAG and not new.is_filmed:
-            return UNTAGGED
-        return flaw
 
     def finish(self) -> ImportReport:
         """Store the passes that are accepted, and return the report."""
-        report = self._report
-        rows = {new: self._describe(new) for new in self._validator.decisions}
+        report = ImportReport()
+        rows = {new: self._describer.describe(new) for new in self._validator.decisions}
         for new in rows:
             report.warnings += self._validator.decisions[new].warnings
-            if flaw := self._find_flaw(new):
-                self._flaws[self._get_analyzed(new).day, new.tag_id] = flaw
+            if flaw := self._describer.find_flaw(new):
+                self._flaws[self._describer.get_analyzed(new).day, new.tag_id] = flaw
         if self._store is None:
             report.views = {new.key: new.load_views() for new in rows}
             report.retakes = [Retake(*key, flaw) for key, flaw in sorted(self._flaws.items())]
         else:
-            self._store_passes(self._store, rows)
-            self._store.transact(self._record_exclusions, self._store)
+            conclusion = Conclusion(
+                self._store,
+                self._request,
+                self._block,
+                self._validator,
+                self._earlier,
+                self._measured_mm is not None,
+                self._analyzers[0].build_cache_key,
+                self._notify,
+                report,
+            )
+            conclusion.store_passes(rows)
+            self._store.transact(conclusion.record_exclusions)
             report.withdrawals = sum_withdrawals(report.withdrawals)
-            report.warnings += self._list_unmet_options(self._store)
-            report.retakes = list(self._list_retakes(self._store, list(rows.values())))
-            report.warnings += _check_block(find_season(self._store, self._block))
+            report.warnings += conclusion.list_unmet_options()
+            retakes = list_retakes(
+                self._store, self._request, self._block, report.scans, rows.values(), self._flaws
+            )
+            report.retakes = list(retakes)
+            report.warnings += check_block(find_season(self._store, self._block))
         for analyzer in self._analyzers:
             report.warnings += sorted(analyzer.warnings)
-        report.files = list(self._report_files(rows))
+        report.files = list(self._files.report(rows))
         report.warnings = list(dict.fromkeys(report.warnings))
         report.rows = list(rows.values())
         return report
-
-    def _store_passes(self, store: Store, rows: dict[NewPass, ImportRow]) -> None:
-        """Store each scan in a transaction of its own, and give its rows the scan's outcome."""
-        report = self._report
-        decisions = self._validator.decisions
-        scans: dict[tuple[date, int, str], list[NewPass]] = {}
-        for new, decision in decisions.items():
-            if decision.outcome in (Outcome.MEASURED, Outcome.KNOWN):
-                placed = decision.original or new
-                scans.setdefault((placed.day, placed.tag_id, placed.block), []).append(new)
-        fruit_seen_on = {
-            tag_id: day
-            for (day, tag_id, _), passes in sorted(scans.items())
-            if any(rows[new].strip.listed.present for new in passes)
-        }
-        hold_reasons = [row.hold_reason for row in rows.values() if row.hold_reason]
-        conflicts = {
-            conflict.key for hold_reason in hold_reasons for conflict in hold_reason.conflicts
-        }
-        for (day, tag_id, block), passes in sorted(scans.items()):
-            may_be_bare = block == self._block and day > fruit_seen_on.get(tag_id, date.min)
-            is_bare = may_be_bare and tag_id in self._request.bare_tags
-            is_bare |= any(self._request.get_answer(new.key).is_bare for new in passes)
-            report.withdrawals += store.transact(self._store_scan, store, passes)
-            season = find_season(store, block)
-            if season is None or not season.get_scan(tag_id, day).captures:
-                continue  # It is only the copy of a pass that was held back.
-            scan = conclude_scan(store, block, tag_id, day, self._request.accepts_confirm, is_bare)
-            report.scans.append(scan)
-            season = store.load_season(season.block.id)
-            for new in passes:
-                if decisions[new].outcome is Outcome.MEASURED:
-                    report.added += len(new.origins)
-                else:
-                    report.known += len(new.origins)
-                rows[new] = _update_row(rows[new], decisions[new].outcome, season, scan)
-                keys = [self._analyzers[0].build_cache_key(new, shot) for shot in new.found.shots]
-                if new.key not in conflicts:  # Its pictures may still be asked for.
-                    self._cache.discard([*new.found.names, *new.results], keys)
-            self._notify(Progress(1.0, tuple(rows.values())))
-
-    def _store_scan(self, store: Store, passes: Sequence[NewPass]) -> list[Withdrawal]:
-        """Store one scan's new passes, and withdraw exactly those that they replace."""
-        decisions = self._validator.decisions
-        added = [new for new in passes if decisions[new].outcome is Outcome.MEASURED]
-        replaced = [capture for new in added for capture in self._list_replaced(new)]
-        withdrawals = withdraw(store, replaced)
-        for new in passes:
-            if new in added:
-                store_pass(store, new, is_size_measured=self._measured_mm is not None)
-            else:
-                save_files(store, new, filter(store.objects.is_corrupt, new.found.names))
-        withdraw_bare_answers(store, replaced)
-        return withdrawals
-
-    def _list_replaced(self, new: NewPass) -> list[Capture]:
-        """Return the captures of a pass's earlier import, and of the passes that it overrides."""
-        paths = {origin.path for origin in new.origins}
-        earlier = [capture for path in paths for capture in self._earlier.get(path, ())]
-        replaced = [
-            view for stored in self._validator.decisions[new].replaced for view in stored.captures
-        ]
-        for views in group_by_pass(earlier):
-            is_pair = views[0].taken.frame is None
-            if is_pair or any(new.overlaps(locate_footage(view)) for view in views):
-                replaced += views
-        return replaced
-
-    def _record_exclusions(self, store: Store) -> None:
-        """Record an exclusion for each pass that the user left out or moved to another block."""
-        for new, decision in self._validator.decisions.items():
-            is_left_out = self._request.get_answer(new.key).is_left_out
-            is_moved = new.block != self._block and decision.outcome is Outcome.MEASURED
-            compared_pass = decision.original
-            if (
-                is_left_out
-                and isinstance(compared_pass, StoredPass)
-                and compared_pass.block == new.block
-            ):
-                # Declining to import a stored pass in another way leaves it as it is.
-                if self._validator.describe_difference(new, compared_pass) is None:
-                    self._report.withdrawals += withdraw(store, compared_pass.captures)
-                    withdraw_bare_answers(store, compared_pass.captures)
-            elif is_left_out or is_moved:
-                exclude_pass(store, self._block, new)
-
-    def _list_unmet_options(self, store: Store) -> Iterator[str]:
-        """Yield a warning for each pass that was not replaced, and each tag that is not bare."""
-        for capture in sorted(self._validator.replaced, key=lambda capture: capture.entry.order):
-            if not store.load_capture(capture.id).is_withdrawn:
-                yield (
-                    f"The earlier import of tag {capture.tag_id} on {capture.day} stays, because"
-                    " nothing replaced it."
-                )
-        bare = {scan.tag_id for scan in self._report.scans if scan.state is ScanState.BARE}
-        for tag_id in sorted(self._request.bare_tags - bare):
-            yield f"Tag {tag_id} was not marked as bare, because it has no empty list here."
-
-    def _report_files(self, rows: dict[NewPass, ImportRow]) -> Iterator[FileReport]:
-        passes: dict[Path, list[ImportRow]] = {}
-        for new, row in rows.items():
-            for path in {origin.path for origin in new.origins}:
-                passes.setdefault(path, []).append(row)
-        for path, name in self._files.names.items():
-            file_rows = passes.get(path, [])
-            outcomes = {row.outcome for row in file_rows} or {self._files.outcomes[path]}
-            notes = list(
-                dict.fromkeys(
-                    f"Tag {row.strip.tag_id}: {row.note}" for row in file_rows if row.note
-                )
-            )
-            notes += self._files.cluster_notes.get(path, ())
-            outcome = next(outcome for outcome in Outcome if outcome in outcomes)
-            of_file = dict.fromkeys(self._files.notes.get(path, ()))
-            yield FileReport(name, outcome, tuple(of_file), tuple(notes))
-
-    def _list_retakes(self, store: Store, rows: Sequence[ImportRow]) -> Iterator[Retake]:
-        """Yield the clusters without a usable pass, or with sizes for under half of their fruit."""
-        season = find_season(store, self._block)
-        scans = {
-            (scan.day, scan.tag_id): scan
-            for scan in self._report.scans
-            if scan.block == self._block
-        }
-        days = sorted({day for day, _ in (*scans, *self._flaws)})
-        held = {row.strip.tag_id for row in rows if row.outcome is Outcome.HELD}
-        for day in days:
-            is_adequate = (
-                check_size_coverage(store.load_season(season.block.id), day) if season else {}
-            )
-            tags = {tag_id for on, tag_id in (*scans, *self._flaws) if on == day}
-            # The days of one visit are asked about together, under the last one.
-            is_last = not any(0 < (other - day).days < MIN_DAYS for other in days)
-            if season is not None and self._request.is_phone and is_last:
-                tags.update(k for k in season.route if not season.load_state(k, day).is_settled)
-            for tag_id in sorted(tags - held):
-                scan = scans.get((day, tag_id))
-                is_undecided = scan is not None and bool(scan.question)
-                if not is_adequate.get(tag_id, is_undecided):
-                    is_empty = scan is None or not scan.listed.count(Presence.SIZED)
-                    otherwise = UNSIZED if tag_id in is_adequate or scan else NOT_FILMED
-                    flaw = self._flaws.get((day, tag_id)) if is_empty else None
-                    if scan is not None and scan.listed.is_interrupted:
-                        flaw = INCOMPLETE
-                    elif scan is not None and scan.listed.ambiguity is not None:
-                        flaw = AMBIGUOUS
-                    yield Retake(day, tag_id, flaw or otherwise)

@@ -30,7 +30,7 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import TAG_SIZE_MM, DataKind, PlannedRoute, PlannedStop, Presence, Setting
 from fieldcam.ui.demo.block import DAYS
 from fieldcam.ui.views.check.view import Control
-from fieldcam.workflows.importing.run import NOT_FILMED
+from fieldcam.workflows.importing.reporting import NOT_FILMED
 
 pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
