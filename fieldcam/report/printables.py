@@ -101,7 +101,7 @@ def make_tag_sheets(captions: Mapping[int, str], layout: SheetLayout) -> bytes:
         for index, tag_id in enumerate(page):
             _draw_card(canvas, layout, index, tag_id, captions[tag_id])
         canvas.showPage()
-    return canvas.getpdfdata()
+    return bytes(canvas.getpdfdata())
 
 
 def _create_canvas(paper: Paper) -> Canvas:
@@ -186,7 +186,7 @@ def make_board_sheet(board: Board, paper: Paper) -> bytes:
     left_mm = (width_mm - columns * cell_mm) / 2
     top_mm = (height_mm + RULER_HEIGHT_MM + rows * cell_mm) / 2
     _draw_cells(canvas, cells, (left_mm, top_mm), cell_mm)
-    return canvas.getpdfdata()
+    return bytes(canvas.getpdfdata())
 
 
 def _board_pattern(board: Board) -> tuple[ImageU8, float]:

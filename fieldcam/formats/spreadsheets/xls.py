@@ -110,13 +110,13 @@ def _format_cell(cell: Cell, date_mode: int, dates: set[str]) -> str:
     """Return a cell's value as text. A date is also added to the set `dates`."""
     if cell.ctype == xlrd.XL_CELL_DATE:
         with suppress(OverflowError):
-            moment = xldate_as_datetime(float(cell.value), date_mode)
-            if float(cell.value) < 1:
+            moment = xldate_as_datetime(cell.value, date_mode)
+            if cell.value < 1:
                 return str(moment.time())
-            dates.add(day := moment.date().isoformat())
+            dates.add(day := str(moment.date()))
             return day
     if cell.ctype == xlrd.XL_CELL_ERROR:
-        return xlrd.error_text_from_code[int(cell.value)]
+        return str(xlrd.error_text_from_code[cell.value])
     if cell.ctype == xlrd.XL_CELL_BOOLEAN:
         return str(bool(cell.value))
     text = str(cell.value)
