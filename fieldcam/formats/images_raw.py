@@ -38,6 +38,9 @@ _SUFFIXES = {
 _COPY_HINT = "Copy it again."
 _CONVERT_HINT = "Convert it to 8 bits, or to a 16-bit PNG or TIFF."
 
+# Pillow warns of corrupted EXIF data, which is not used, and of a cut-off TIFF, which is refused.
+warnings.filterwarnings("ignore", module="PIL.TiffImagePlugin")
+
 
 @dataclass(frozen=True, slots=True)
 class ImageFile:
@@ -135,9 +138,8 @@ def _read_structure(content: bytes, suffix: str, name: str) -> tuple[tuple[int, 
     if suffix == ".tif":
         from PIL import TiffImagePlugin as Tiff
 
-        with warnings.catch_warnings(action="ignore"):  # A cut-off directory lacks a tag below.
-            tiff = Tiff.TiffImageFile(stream)
-        tags = tiff.tag_v2
+        tags = Tiff.TiffImageFile(stream).tag_v2
+        size_px = tags[Tiff.IMAGEWIDTH], tags[Tiff.IMAGELENGTH]  # Pillow's size is after rotation.
         bits = max(tags.get(Tiff.BITSPERSAMPLE, (1,)))
         if set(tags.get(Tiff.SAMPLEFORMAT, (1,))) != {1}:
             raise ImageReadError(f"{name} has signed or floating-point pixels.", _CONVERT_HINT)
@@ -145,7 +147,7 @@ def _read_structure(content: bytes, suffix: str, name: str) -> tuple[tuple[int, 
             raise ImageReadError(f"{name} has {bits} bits per channel.", _CONVERT_HINT)
         offsets = tags.get(Tiff.STRIPOFFSETS) or tags[Tiff.TILEOFFSETS]
         lengths = tags.get(Tiff.STRIPBYTECOUNTS) or tags[Tiff.TILEBYTECOUNTS]
-        return tiff.size, 0, max(map(sum, zip(offsets, lengths, strict=True)))
+        return size_px, 0, max(map(sum, zip(offsets, lengths, strict=True)))
     raw = PpmImagePlugin.PpmImageFile(stream)
     (pixels,) = raw.tile
     if pixels.codec_name != "raw" or raw.mode == "I":

@@ -11,6 +11,7 @@ import numpy.typing as npt
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from PIL import Image
 from support.processes import limit_cpu_time
 
 from fieldcam.errors import ImageReadError, InputError, PairMismatchError
@@ -84,6 +85,12 @@ def test_exif_orientation_is_not_applied(tmp_path: Path) -> None:
     jpeg = encode(".jpg", RGB)
     segment = b"\xff\xe1" + (len(exif) + 2).to_bytes(2, "big") + exif
     assert read_image(saved(tmp_path, jpeg[:2] + segment + jpeg[2:])).shape == RGB.shape
+
+
+def test_tiff_that_opencv_would_rotate_is_refused(tmp_path: Path) -> None:
+    Image.fromarray(RGB).save(path := tmp_path / "turned.tif", tiffinfo={274: 6})
+    with pytest.raises(ImageReadError):
+        read_image(path)
 
 
 PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
