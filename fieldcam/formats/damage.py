@@ -11,9 +11,7 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.formats.images_raw import (
-    RAW_SUFFIXES,
-)
+from fieldcam.formats.images_raw import RAW_SUFFIXES
 from fieldcam.formats.seams import has_seam
 from fieldcam.formats.yuyv import has_zero_fill, is_shifted
 from fieldcam.types import BoolMask, ImageU8

@@ -76,10 +76,7 @@ from fieldcam.formats.spreadsheets.ledger import (
 )
 from fieldcam.formats.spreadsheets.patterns import RowPatterns, SizeLabels
 from fieldcam.formats.spreadsheets.readers import read_sheets
-from fieldcam.formats.spreadsheets.readings import (
-    check_fruit_numbers,
-    list_readings,
-)
+from fieldcam.formats.spreadsheets.readings import check_fruit_numbers, list_readings
 from fieldcam.formats.spreadsheets.record import build_record
 from fieldcam.formats.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems, check_limit, quote
 from fieldcam.formats.spreadsheets.sizes import (

@@ -9,17 +9,9 @@ from itertools import accumulate, chain, islice, repeat
 from typing import IO, TYPE_CHECKING
 from zipfile import ZipFile
 
-from fieldcam._util.limits import (
-    MAX_CELLS,
-    MAX_ROWS,
-    MAX_SHEETS,
-)
+from fieldcam._util.limits import MAX_CELLS, MAX_ROWS, MAX_SHEETS
 from fieldcam.errors import InputError
-from fieldcam.formats.spreadsheets.formats import (
-    PICTURE,
-    join_text,
-    name_ods_formats,
-)
+from fieldcam.formats.spreadsheets.formats import PICTURE, join_text, name_ods_formats
 from fieldcam.formats.spreadsheets.sheets import (
     FORMULA,
     WORKBOOK_ERRORS,

@@ -11,14 +11,7 @@ from io import BytesIO
 from typing import TYPE_CHECKING, Any
 from zipfile import ZipFile
 
-from fieldcam._util.limits import (
-    LAST_ROW,
-    MAX_CELLS,
-    MAX_ROWS,
-    MAX_SHEETS,
-    MAX_UNPACKED_BYTES,
-    MIB,
-)
+from fieldcam._util.limits import LAST_ROW, MAX_CELLS, MAX_ROWS, MAX_SHEETS, MAX_UNPACKED_BYTES, MIB
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.formats import (
     name_xlsx_formats,

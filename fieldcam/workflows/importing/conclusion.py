@@ -5,20 +5,12 @@ from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 
-from fieldcam.season.commands.blocks import (
-    find_season,
-)
+from fieldcam.season.commands.blocks import find_season
 from fieldcam.storage.journal.season import Capture, group_by_pass
 from fieldcam.storage.store.store import Store
-from fieldcam.types import (
-    ScanState,
-)
+from fieldcam.types import ScanState
 from fieldcam.types.videos import Shot
-from fieldcam.workflows.importing.candidates import (
-    NewPass,
-    StoredPass,
-    locate_footage,
-)
+from fieldcam.workflows.importing.candidates import NewPass, StoredPass, locate_footage
 from fieldcam.workflows.importing.reporting import update_row
 from fieldcam.workflows.importing.requests import (
     ImportReport,
@@ -30,10 +22,7 @@ from fieldcam.workflows.importing.requests import (
 )
 from fieldcam.workflows.importing.storing import conclude_scan, exclude_pass, save_files, store_pass
 from fieldcam.workflows.importing.validation import Validator
-from fieldcam.workflows.importing.withdrawal import (
-    withdraw,
-    withdraw_bare_answers,
-)
+from fieldcam.workflows.importing.withdrawal import withdraw, withdraw_bare_answers
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,28 +9,15 @@ from pathlib import Path
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.growth.warnings import check_dates
 from fieldcam.report.growth_warnings import format_warning
-from fieldcam.season.commands.blocks import (
-    find_season,
-)
+from fieldcam.season.commands.blocks import find_season
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import load_comparison
 from fieldcam.season.queries.history import check_size_coverage
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
-from fieldcam.types import (
-    TAG_SIZE_MM,
-    Presence,
-    Reason,
-    ReasonCode,
-    ScanState,
-)
-from fieldcam.workflows.importing.candidates import (
-    INCOMPLETE,
-    NewPass,
-    StoredPass,
-    find_flaw,
-)
+from fieldcam.types import TAG_SIZE_MM, Presence, Reason, ReasonCode, ScanState
+from fieldcam.workflows.importing.candidates import INCOMPLETE, NewPass, StoredPass, find_flaw
 from fieldcam.workflows.importing.pair_folders import UNTAGGED
 from fieldcam.workflows.importing.requests import (
     FileReport,

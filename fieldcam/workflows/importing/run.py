@@ -29,14 +29,7 @@ from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
 from fieldcam.storage.store.store import Store
 from fieldcam.storage.store.tables import open_with_tables
-from fieldcam.types import (
-    TAG_SIZE_MM,
-    DataKind,
-    Reason,
-    ScanState,
-    Stop,
-    WalkRoute,
-)
+from fieldcam.types import TAG_SIZE_MM, DataKind, Reason, ScanState, Stop, WalkRoute
 from fieldcam.types.state import WorkerConfig
 from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoContents
 from fieldcam.vision.calibration.history import find_current_calibration
