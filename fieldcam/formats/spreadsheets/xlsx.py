@@ -134,8 +134,8 @@ def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, Seque
     sheet.reset_dimensions()
     cells = 0
     for number, row in enumerate(sheet.rows, start=1):
-        cells += len(row)
-        check_limit(name, cells, MAX_CELLS, "cells")
-        check_limit(name, number, LAST_ROW, "lines")
-        if row:
+        if row or number > LAST_ROW:  # openpyxl fills each gap with empty rows.
+            cells += len(row)
+            check_limit(name, cells, MAX_CELLS, "cells")
+            check_limit(name, number, LAST_ROW, "lines")
             yield number, row
