@@ -12,6 +12,8 @@ MAX_THREADS = 16
 IMPORT_WORKER_CORES, IMPORT_WORKER_BYTES = 2, 1_500_000_000
 """The needs of one subprocess that reads videos and one that analyzes their passes."""
 BATCH_WORKER_BYTES = 750_000_000
+BLAS_VARIABLES = {"OPENBLAS_NUM_THREADS": "1"}
+"""Our matrices are small, so the threads of BLAS would only spin on the networks' cores."""
 BACKGROUND_NICENESS = 5
 """The priority of work that yields to the keys and the live view: a third of a normal share.
 

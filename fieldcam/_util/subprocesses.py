@@ -28,6 +28,7 @@ from time import monotonic
 from typing import IO, Any, BinaryIO, Self, TypeVar, TypeVarTuple, cast
 
 from fieldcam._util import system
+from fieldcam._util.cores import BLAS_VARIABLES
 from fieldcam._util.crash_log import explain_import_error
 
 Result = TypeVar("Result")
@@ -42,8 +43,6 @@ MAX_REPLY_BYTES = 256 << 20
 _LENGTH = struct.Struct(">I")
 _PICKLE_PROTOCOL = 5
 """The default before Python 3.14 copies an array once more on each side."""
-_DEFAULT_VARIABLES = {"OPENBLAS_NUM_THREADS": "1"}
-"""Our matrices are small, so the threads of BLAS would only spin on the networks' cores."""
 _SAMPLES = 5
 """The minimum number of checks for CPU starvation before a request times out."""
 _MAX_SAMPLE_S = 2.0
@@ -161,7 +160,7 @@ class Subprocess:
                 stdin=PIPE,
                 stdout=PIPE,
                 stderr=output,
-                env={**_DEFAULT_VARIABLES, **(os.environ if environment is None else environment)},
+                env={**BLAS_VARIABLES, **(os.environ if environment is None else environment)},
             )
         assert self._process.stdin and self._process.stdout  # Both are pipes.
         self._requests = self._process.stdin

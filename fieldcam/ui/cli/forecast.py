@@ -22,7 +22,7 @@ from fieldcam.types.blocks import NO_SPRAY
 from fieldcam.ui.cli.common import announce_default_block
 from fieldcam.ui.cli.console import ask, emit_either, is_terminal, narrate, show_progress
 from fieldcam.ui.cli.options import DataFolder, Day, Name, answer_to, parse_day
-from fieldcam.ui.cli.table_options import NO_TABLE_OPTIONS, TableOptions, defer_garbage_collection
+from fieldcam.ui.cli.table_options import NO_TABLE_OPTIONS, TableOptions
 
 HTML_REASON = "the report is an HTML page"
 SPRAY_QUESTION = (
@@ -204,7 +204,6 @@ def _compare(compute: Forecaster, shared: _Season) -> fieldcam.Comparison:
 
 def _open_table(path: Path, block: str | None, table: TableOptions) -> Forecaster:
     """Read a caliper table, and return the function that forecasts from it."""
-    defer_garbage_collection()
     plan: dict[str, Any] = table.check_plan()
     calipers = fieldcam.read_calipers(
         path,

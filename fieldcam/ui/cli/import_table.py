@@ -7,7 +7,7 @@ from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.types import DataKind
 from fieldcam.ui.cli.console import emit_either, narrate
-from fieldcam.ui.cli.table_options import TableOptions, defer_garbage_collection
+from fieldcam.ui.cli.table_options import TableOptions
 
 TABLE_SUFFIXES = (".csv", ".tsv", ".txt", ".xlsx", ".xlsm", ".xls", ".ods")
 
@@ -23,7 +23,6 @@ def store_table(
     from fieldcam.workflows.importing.tables import import_table
 
     file = escape_surrogates(path.name)
-    defer_garbage_collection()
     common = check_settings(**options.check_plan())
     try:
         read = read_groups(path, options.dates or (), block, dict(options.role))

@@ -1,6 +1,5 @@
 """Starting the app from the command line."""
 
-import gc
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -44,8 +43,6 @@ def _run_app_or_demo(
     data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
 ) -> None:
     """Run the app, and then `fieldcam demo` if the user chose it."""
-    # Loading the modules and the season makes no garbage. The app then sets its own thresholds.
-    gc.set_threshold(200_000)
     from fieldcam.ui.tui.launch import launch_app
 
     check_analysis_variables()

@@ -1,5 +1,6 @@
 """The `fieldcam` command, which runs a subcommand and maps errors to exit statuses."""
 
+import gc
 import io
 import os
 import signal
@@ -9,17 +10,26 @@ from pathlib import Path
 
 from fieldcam._util import system
 from fieldcam._util.command_line import parse_command
+from fieldcam._util.cores import BLAS_VARIABLES
 from fieldcam._util.crash_log import explain_import_error, log_internal_error
 from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.errors import SIGNAL_EXIT_BASE, ExitCode, FieldcamError, OutputError, SignalInterrupt
 from fieldcam.ui.cli.commands import build_app
 from fieldcam.ui.cli.console import flush, narrate
 
+GC_THRESHOLD = 50_000
+"""The number of new objects after which garbage is collected. The app sets its own."""
+
 
 def entry_point() -> None:
     """Run the installed command and exit with its status."""
     enable_safe_path()
-    sys.exit(main())
+    os.environ.update({**BLAS_VARIABLES, **os.environ})
+    # Modules, seasons and tables are no garbage, but scanning them takes a fifth of a command.
+    gc.set_threshold(GC_THRESHOLD)
+    status = main()
+    gc.freeze()  # Python would otherwise scan everything once more as it ends.
+    sys.exit(status)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -1,6 +1,5 @@
 """The options with which `forecast` and `import` read a caliper table."""
 
-import gc
 from dataclasses import dataclass
 from datetime import date
 from typing import Annotated
@@ -13,11 +12,6 @@ from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.trunks import parse_girth_mm
 from fieldcam.ui.cli.console import narrate
 from fieldcam.ui.cli.options import parse_day, warn_if_implausible
-
-
-def defer_garbage_collection() -> None:
-    """Collect garbage rarely. A table's many cells are none, but scanning them takes 0.5 s."""
-    gc.set_threshold(200_000)
 
 
 def _parse_dates(text: str) -> tuple[date, ...]:
