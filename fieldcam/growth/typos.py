@@ -117,7 +117,7 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
 def find_season_typos(block: BlockRecord) -> list[Typo]:
     """Return the suspect sizes of all visits of a block, each once."""
     visits = group_visits(block)
-    typos = {}
+    typos: dict[Size, Typo] = {}
     for index, start in enumerate(visits):
         for end in visits[index + 1 : index + 1 + COMPARED_VISITS]:
             typos |= {typo.size: typo for typo in find_typos(block, start, end)}

@@ -6,6 +6,7 @@ from textwrap import dedent
 
 import pytest
 
+from fieldcam._util import limits
 from fieldcam.formats.spreadsheets.calipers import read_calipers
 from fieldcam.formats.spreadsheets.routes import read_route
 from fieldcam.types import Presence
@@ -39,4 +40,20 @@ def test_route_in_the_guide_is_read(tmp_path: Path) -> None:
         ("1-1", 17),
         ("1-2", 18),
         ("2-1", 19),
+    ]
+
+
+def test_reference_states_the_limits() -> None:
+    section = GUIDE.read_text(encoding="utf-8").split("## Limits")[1].split("\n## ")[0]
+    stated = [int(digits.replace(",", "")) for digits in re.findall(r"\d[\d,]*\b", section)]
+    in_mb = limits.MAX_UNPACKED_BYTES, limits.MAX_XLS_BYTES
+    assert stated == [
+        *(limits.MAX_FRUITS, limits.MAX_DATES, limits.MAX_SIZES),
+        limits.MAX_ROUTE_ROWS,
+        *(limits.MAX_ROWS, limits.MAX_COLUMNS, limits.MAX_CELLS),
+        limits.MAX_TEXT_BYTES / limits.MIB,
+        *(limits.MAX_SHEETS, *(size / limits.MIB for size in in_mb)),
+        *(limits.MAX_PIXELS / 1e6, limits.IMAGE.max_bytes / limits.MIB),
+        *(limits.CALIBRATION.max_bytes / limits.MIB, limits.TARBALL.max_bytes / limits.MIB),
+        limits.CAMERA_SETTINGS.max_bytes / limits.KIB,
     ]

@@ -141,7 +141,7 @@ def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
 
 def _list_sent_files(journal: Journal, sent: SeqRanges) -> dict[str, int]:
     """Return the size of each file that the `sent` entries need, by its path on a remote."""
-    sizes = {}
+    sizes: dict[str, int] = {}
     for device, ranges in sent.ranges.items():
         for first, last in ranges:
             sizes |= journal.list_sizes(device, first, last)
