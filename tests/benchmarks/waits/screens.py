@@ -33,7 +33,7 @@ def wait_until_idle(terminal: Terminal, meter: CpuMeter) -> None:
         terminal.read_for(IDLE_S)
 
 
-def time_screens(data: Path) -> dict[str, float]:
+def time_screens(data: Path, has_several_blocks: bool) -> dict[str, float]:
     """Return the app's CPU time from the key that opens each screen to its text."""
     variables = os.environ | {
         "FIELDCAM_IMAGES": "blocks",  # This terminal would not answer the app's query.
@@ -43,9 +43,11 @@ def time_screens(data: Path) -> dict[str, float]:
     times_s = {}
     with CURRENT.start_in_terminal(*arguments, variables=variables) as terminal:
         meter = CpuMeter(terminal.pid)
-        for name, (*before, last), text in TOUR:
-            for keys in before:
-                terminal.press(keys)
+        for name, keys, text in TOUR:
+            asks_for_block = has_several_blocks and name in ("Forecast", "Walk")
+            *before, last = [*keys, "\r"] if asks_for_block else keys
+            for key in before:
+                terminal.press(key)
                 wait_until_idle(terminal, meter)
             started_s = meter.read_s()[1]
             terminal.forget()

@@ -62,7 +62,9 @@ def measure_season(size: str, folder: Path) -> tuple[dict[str, Cost], dict[str, 
     write_route(desk.folder / "route.csv", CLUSTERS[size])
     data = desk.folder / "data"
     times_s = {f"fieldcam.{k}()": s for k, s in call_api(desk.folder, data, table).items()}
-    times_s |= {f"{name} screen": time_s for name, time_s in time_screens(data).items()}
+    if size != "demo":  # The app opens a simulated folder only to play the demo.
+        screens_s = time_screens(data, has_several_blocks=size == "farm")
+        times_s |= {f"{name} screen": time_s for name, time_s in screens_s.items()}
     return desk.measure(commands.ON_A_FOLDER, table=table.name, block=BLOCK_NAMES[size]), times_s
 
 
