@@ -44,6 +44,11 @@ P1 = 216
 P2 = 864
 """The smoothness penalties in the authors' settings, which their ROS node never applies."""
 SUBPIXELS = 16
+MAX_SGBM_SEARCH_PX = 320
+"""SGBM's cost is pixels times disparities, so it shrinks the images for a larger search radius.
+
+This radius covers the default search in images up to 2,560 px wide.
+"""
 
 
 class StereoMatcher(Protocol):
@@ -124,8 +129,8 @@ def match_whole(
     """Compute the whole image's disparity with a coarse pass followed by tiles.
 
     The tiles use the matcher's own resolution. They are skipped if the first pass already did, as
-    with SGBM or a small limit. Tiles are always matched around `likely_px`, the expected disparity
-    of the target, because the coarse pass misses objects as small as fruitlets.
+    with a small limit. Tiles are always matched around `likely_px`, the expected disparity of the
+    target, because the coarse pass misses objects as small as fruitlets.
     """
     coarse = match_coarse(pair, matcher, max_disparity)
     if matcher.with_search_range(max_disparity / 2).scale >= matcher.scale:
@@ -300,11 +305,11 @@ def _resize_nearest(values: FloatMap, size: tuple[int, int]) -> FloatMap:
 
 
 class SgbmMatcher:
-    """OpenCV's SGBM with the authors' settings, on full-resolution grayscale images."""
+    """OpenCV's SGBM with the authors' settings, on grayscale images."""
 
     def __init__(self, search_px: float = 64.0) -> None:
         self._search_px = search_px
-        half = math.ceil(search_px / 8) * 8
+        half = math.ceil(min(search_px, MAX_SGBM_SEARCH_PX) / 8) * 8
         self._lowest = -half
         self._matcher = cv2.StereoSGBM.create(
             minDisparity=-half,
@@ -322,8 +327,8 @@ class SgbmMatcher:
 
     @property
     def scale(self) -> float:
-        """The resolution relative to the crops, which is always 1."""
-        return 1.0
+        """The resolution relative to the crops, which is 1 unless the search is very wide."""
+        return MAX_SGBM_SEARCH_PX / max(self._search_px, MAX_SGBM_SEARCH_PX)
 
     @property
     def search_px(self) -> float:
@@ -336,6 +341,14 @@ class SgbmMatcher:
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
         """Return the (H, W) residual disparity in pixels, with NaN if no match is unique."""
+        if self._search_px <= MAX_SGBM_SEARCH_PX:
+            return self._match_unscaled(left, right)
+        height, width = left.shape[:2]
+        small = (max(round(width * self.scale), 1), max(round(height * self.scale), 1))
+        found = self._match_unscaled(resize_image(left, small), resize_image(right, small))
+        return upsample_disparity(found * (width / small[0]), np.isfinite(found), (width, height))
+
+    def _match_unscaled(self, left: ImageU8, right: ImageU8) -> FloatMap:
         margin = -self._lowest
         # SGBM leaves a strip as wide as its search window empty on both sides.
         padded = [

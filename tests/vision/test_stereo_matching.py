@@ -15,6 +15,7 @@ from fieldcam.vision.stereo import (
     RaftMatcher,
     SgbmMatcher,
     crop_right,
+    default_max_disparity,
     match_coarse,
     match_region,
     match_whole,
@@ -210,3 +211,19 @@ def test_no_disparity_exceeds_the_bound(bound: int) -> None:
     assert np.nanmax(whole) <= bound
     assert np.nanmin(whole) > 0
     assert (np.abs(whole - truth)[(truth == 30)] < 1).mean() > 0.5
+
+
+def test_sgbm_shrinks_images_only_for_a_very_wide_search() -> None:
+    assert SgbmMatcher().with_search_range(default_max_disparity(2560) / 2).scale == 1
+    assert SgbmMatcher().with_search_range(default_max_disparity(5120) / 2).scale == 0.5
+
+
+def test_very_wide_sgbm_search_is_refined_at_full_resolution() -> None:
+    truth = np.full((60, 2000), 101)
+    truth[:, 1500:] = 1203
+    pair = dotted_pair(truth)
+    coarse = match_coarse(pair, SgbmMatcher(), 1900).disparity_px
+    whole = match_whole(pair, SgbmMatcher(), 1900).disparity_px
+    for columns in (np.s_[:, 950:1100], np.s_[:, 1550:1950]):
+        assert (np.abs(coarse - truth)[columns] < 3).mean() > 0.9
+        assert (np.abs(whole - truth)[columns] < 0.3).mean() > 0.9
