@@ -114,7 +114,7 @@ def size(
     """Measure the fruitlets in one stereo pair.
 
     Args:
-        left: The left image, or a side-by-side frame.
+        left: The left image, or a side-by-side frame, of at most 25 megapixels.
         right: The right image.
         calibration: The camera's calibration; see `--rectify`.
         side_by_side: The one image holds both sides, as the camera sent it.
@@ -215,7 +215,7 @@ def list_tags(
     """Detect the AprilTags in an image.
 
     Args:
-        image: A PNG, JPEG, TIFF, PGM or PPM file.
+        image: A PNG, JPEG, TIFF, PGM or PPM file of at most 25 megapixels.
         calibration: A calibration, to compute their range.
     """
     from fieldcam.formats.images import read_image
@@ -252,8 +252,10 @@ def segment(
 ) -> None:
     """Segment the fruitlets in an image.
 
+    The bundled network finds at most 100, so crop a photo that shows more.
+
     Args:
-        image: A PNG, JPEG, TIFF, PGM or PPM file.
+        image: A PNG, JPEG, TIFF, PGM or PPM file of at most 25 megapixels.
         px_per_mm: The image's scale at the fruit. The default is that of the paper's camera.
     """
     from fieldcam.formats.images import read_image
@@ -299,7 +301,7 @@ def compute_disparity(
     """Compute the disparity of a rectified pair.
 
     Args:
-        left: The rectified left image.
+        left: The rectified left image, of at most 25 megapixels.
         right: The rectified right image.
         out: The .npy file to write: float32, NaN where unknown.
         max_disparity: The search limit in pixels.

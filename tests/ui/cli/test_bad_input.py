@@ -11,10 +11,12 @@ import numpy as np
 import pytest
 
 from export.simulator import BlockPlan, SimulatedCapture, render_capture
+from fieldcam._util.limits import MAX_PIXELS
 from fieldcam.errors import ExitCode
 from fieldcam.formats.images import write_png
 from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.ui.cli import main
+from fieldcam.ui.demo.block import CALIBRATION
 from fieldcam.vision.model_registry import BUNDLED_FOLDER, Models, find_models
 from fieldcam.vision.pipeline import Pipeline
 
@@ -294,6 +296,23 @@ def test_every_command_rejects_corrupt_image(
     )
     assert str(image) in message
     assert not out.exists()
+
+
+@pytest.mark.parametrize("command", ["size", "tags", "segment", "disparity"])
+def test_help_and_refusal_state_the_pixel_limit(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, command: str
+) -> None:
+    limit = f"{MAX_PIXELS // 10**6} megapixels"
+    assert main([command, "--help"]) == 0
+    assert limit in " ".join(capsys.readouterr().out.replace("│", " ").split())
+    image = tmp_path / "image.png"
+    cv2.imwrite(str(image), np.zeros((MAX_PIXELS // 5000 + 1, 5000), np.uint8))
+    rest = {
+        "size": [image, "--whole-image", "--calibration", CALIBRATION],
+        "disparity": [image, tmp_path / "out.npy"],
+    }
+    message = get_rejection(capsys, command, image, *rest.get(command, []))
+    assert limit in message and "Downscale" in message
 
 
 @pytest.mark.parametrize("role", ["segmentation", "stereo"])
