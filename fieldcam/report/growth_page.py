@@ -34,8 +34,8 @@ VERDICT_CLASSES = {
 """The CSS class for each verdict."""
 CURVES_CAPTION = "Each line is one fruitlet, up to its last size."
 SOME_PHOTOS = (
-    "Clusters with uncertain matches are the first to get photos here. To see any other, choose it"
-    " on the app's Route screen and press C."
+    "Clusters with uncertain matches are the first to get photos here. To see any other, check it"
+    " on the app's Route screen."
 )
 PRINTED_CLUSTERS = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
