@@ -34,9 +34,8 @@ MIN_LAYER_FRACTION = 0.01
 SIGNATURE = Signature(
     frozenset({"left", "right"}), frozenset({"disparity", "confidence"}), channel_axis=1
 )
-COARSEST = 0.125
 FINEST = 2.0
-"""The limits of the scale that a search window can require."""
+"""The largest scale that a narrow search window gets."""
 EDGE_STEP_PX = 1.0
 """Neighboring disparities that differ by more than this are not blended when upsampling."""
 BLOCK_PX = 3
@@ -247,7 +246,7 @@ class RaftMatcher:
 
     def with_search_range(self, search_px: float) -> Self:
         """Return the matcher at the resolution where its window spans ±search_px."""
-        scale = float(np.clip(self.network_search_px / search_px, COARSEST, FINEST))
+        scale = min(self.network_search_px / search_px, FINEST)
         return replace(self, scale=scale)
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:

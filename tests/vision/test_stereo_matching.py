@@ -227,3 +227,9 @@ def test_very_wide_sgbm_search_is_refined_at_full_resolution() -> None:
     for columns in (np.s_[:, 950:1100], np.s_[:, 1550:1950]):
         assert (np.abs(coarse - truth)[columns] < 3).mean() > 0.9
         assert (np.abs(whole - truth)[columns] < 0.3).mean() > 0.9
+
+
+@pytest.mark.parametrize("search_px", [16, 64, 720])
+def test_network_covers_any_search_range(search_px: int) -> None:
+    matcher = raft(RampNetwork(slope=0.1, base=-2.0)).with_search_range(search_px)
+    assert matcher.search_px == pytest.approx(search_px)
