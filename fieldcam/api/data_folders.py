@@ -64,7 +64,8 @@ class Block:
         Raises:
             InputError: If no treatment has a forecast, or none is the control.
         """
-        return compare_groups(_bind_groups(self._folder, self._id, self._group, options), control)
+        groups = [self._group] if self._group else self._folder.store.load_season(self._id).groups
+        return compare_groups(_bind_groups(self._folder, self._id, groups, options), control)
 
     def to_records(self) -> list[Record]:
         """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
@@ -186,10 +187,12 @@ class DataFolder:
     def compare(self, control: str | None = None, **options: Any) -> Comparison:  # noqa: ANN401
         """Forecast each block and treatment of the newest season, like `Block.compare`."""
         from fieldcam.season.queries.forecast import list_newest_blocks
+        from fieldcam.storage.store.overviews import load_overview
 
         forecasters: dict[Group, partial[Forecast]] = {}
         for block in list_newest_blocks(self.store):
-            forecasters |= _bind_groups(self, block.id, None, options)
+            groups = load_overview(self.store, block).groups
+            forecasters |= _bind_groups(self, block.id, groups, options)
         return compare_groups(forecasters, control)
 
     def close(self) -> None:
@@ -212,10 +215,9 @@ class DataFolder:
 
 
 def _bind_groups(
-    folder: DataFolder, block: str, only: Group | None, options: Mapping[str, Any]
+    folder: DataFolder, block: str, groups: Iterable[Group], options: Mapping[str, Any]
 ) -> dict[Group, partial[Forecast]]:
-    """Return the call that forecasts each of a block's groups, or `only` one."""
-    groups = [only] if only else folder.store.load_season(block).groups
+    """Return the call that forecasts each of some groups of a block."""
     return {k: partial(Block(folder, block, k.block, k).forecast, **options) for k in groups}
 
 

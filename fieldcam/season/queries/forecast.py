@@ -25,6 +25,7 @@ from fieldcam.season.queries.imported import restore_table
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.lists import ClusterLists, select_scans
 from fieldcam.storage.journal.season import Block, Scan
+from fieldcam.storage.store.overviews import load_overview
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import StoreReader, open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
@@ -130,9 +131,9 @@ def forecast_treatments(
 def list_newest_blocks(store: StoreReader) -> list[Block]:
     """Return the blocks that were measured in the newest season, or raise InputError."""
     last_days = {}
-    for season in store.iter_seasons():
-        if days := [day for day, visit in season.visits.items() if visit.scanned]:
-            last_days[season.block] = max(days)
+    for block in store.load_catalog().blocks:
+        if (day := load_overview(store, block).last_measured) is not None:
+            last_days[block] = day
     if not last_days:
         raise InputError("No block has been measured yet.", "Walk one, or import a table.")
     newest = max(last_days.values())

@@ -13,16 +13,19 @@ from fieldcam.errors import StorageError
 from fieldcam.storage.journal.season import Block, Season
 from fieldcam.storage.store.stamps import compute_stamp
 from fieldcam.storage.store.store import Store, StoreReader
+from fieldcam.types import Group
 
 _KEY = "route of {}"
 
 
 class Overview(NamedTuple):
-    """A block's route, the days of its visits and the number of its trees."""
+    """A block's route, visits and treatments."""
 
     route: tuple[int, ...]
     days: tuple[date, ...]
+    last_measured: date | None
     trees: int
+    groups: list[Group]
 
 
 def load_overview(store: StoreReader, block: Block) -> Overview:
@@ -49,4 +52,11 @@ def save_overview(store: Store, season: Season, stamp: str) -> None:
 
 
 def _build_overview(season: Season) -> Overview:
-    return Overview(season.route, tuple(season.visits), len(season.trees))
+    measured = (day for day, visit in season.visits.items() if visit.scanned)
+    return Overview(
+        season.route,
+        tuple(season.visits),
+        max(measured, default=None),
+        len(season.trees),
+        season.groups,
+    )

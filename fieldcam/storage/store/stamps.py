@@ -10,7 +10,12 @@ import msgspec
 from fieldcam.storage.journal.season import Block
 from fieldcam.storage.store.store import StoreReader
 
-_SOURCES = "growth/rates.py", "tracking/listing.py", "storage/store/tables.py"
+_SOURCES = (
+    "growth/rates.py",
+    "tracking/listing.py",
+    "storage/store/tables.py",
+    "storage/store/overviews.py",
+)
 
 
 def compute_stamp(store: StoreReader, block: Block) -> str:

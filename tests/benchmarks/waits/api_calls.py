@@ -1,4 +1,4 @@
-"""Print the CPU time of each function of the Python API as JSON: `api_calls.py [DATA TABLE]`.
+"""Print the CPU time of each function of the Python API as JSON: `api_calls.py [DATA [TABLE]]`.
 
 Without arguments, it times those that take photos, on the sample files in the current folder.
 """
@@ -21,7 +21,7 @@ def read_cpu_s():
 def call(function, *arguments, **options):
     started_s = read_cpu_s()
     result = function(*arguments, **options)
-    times_s.setdefault(function.__qualname__, read_cpu_s() - started_s)
+    times_s.setdefault(f"{function.__qualname__}()", read_cpu_s() - started_s)
     return result
 
 
@@ -32,13 +32,18 @@ def call_exports(result):
             call(getattr(result, name))
 
 
+def call_on_folder(data):
+    """Compare all blocks. Lists are cached, so this needs a process of its own."""
+    with fieldcam.open(data) as folder:
+        call(folder.compare)
+
+
 def call_on_season(data, table):
     with call(fieldcam.open, data) as folder:
         block = call(folder.block, None)
         call_exports(call(block.forecast))
         call_exports(call(block.compare))
         call_exports(block)
-        call(folder.compare)
     calipers = call(fieldcam.read_calipers, table)
     call(calipers.forecast, bloom_clusters=70, target=100)
     call(calipers.compare)
@@ -62,5 +67,5 @@ def call_on_samples():
 
 
 if __name__ == "__main__":
-    call_on_season(*sys.argv[1:]) if sys.argv[1:] else call_on_samples()
+    (call_on_samples, call_on_folder, call_on_season)[len(sys.argv) - 1](*sys.argv[1:])
     sys.stdout.write(json.dumps(times_s))

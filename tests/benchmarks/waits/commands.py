@@ -4,8 +4,10 @@ import os
 import re
 import shlex
 import shutil
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import date, timedelta
 from hashlib import sha256
@@ -23,6 +25,7 @@ REPEATED_SYNC = "sync ./stick"
 INGEST = "--data office office ingest stick"
 ON_A_FOLDER = (
     "forecast",
+    "forecast --all",
     REPORT,
     BLOCK_LIST,
     "export csv all.csv",
@@ -67,7 +70,7 @@ ON_SAMPLES = (
     "size left.png right.png --calibration camera.yml",
     "check-accuracy visits/2026-05-21 --diameter-mm 8 --calibration camera.yml",
     "scan {video} --calibration camera.yml",
-    "--data season evaluate --block {block}",
+    "--data season evaluate --block {block} --calipers tagged.csv",
     "--data season export coco coco",
     "--data season export ply ply",
     "--data new demo --headless",
@@ -158,6 +161,14 @@ def write_table(path: Path, cluster_count: int, date_count: int = 3) -> Path:
             lines.append(f"{1 + cluster // 14},{cluster + 1},{fruit},{cells}")
     path.write_text("\n".join(lines))
     return path
+
+
+def write_own_sizes(data: Path, path: Path) -> None:
+    """Write the sizes of a folder's photos as a caliper table, for `evaluate` to compare with."""
+    with closing(sqlite3.connect(data / "fieldcam.db")) as database:
+        sql = "SELECT date, tag, number, diameter_mm FROM fruitlets WHERE diameter_mm"
+        rows = [",".join(map(str, row)) for row in database.execute(sql)]
+    path.write_text("\n".join(["date,tag,fruit,diameter_mm", *rows]))
 
 
 def write_route(path: Path, cluster_count: int) -> None:

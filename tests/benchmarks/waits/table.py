@@ -61,7 +61,7 @@ def measure_season(size: str, folder: Path) -> tuple[dict[str, Cost], dict[str, 
     table = write_table(desk.folder / "table.csv", max(CLUSTERS[size], 14))
     write_route(desk.folder / "route.csv", CLUSTERS[size])
     data = desk.folder / "data"
-    times_s = {f"fieldcam.{k}()": s for k, s in call_api(desk.folder, data, table).items()}
+    times_s = call_api(desk.folder, data, table) | call_api(desk.folder, data)
     if size != "demo":  # The app opens a simulated folder only to play the demo.
         screens_s = time_screens(data, has_several_blocks=size == "farm")
         times_s |= {f"{name} screen": time_s for name, time_s in screens_s.items()}
@@ -75,11 +75,11 @@ def measure_samples(folder: Path) -> dict[str, float]:
     shutil.copytree(prepare_data(CURRENT, "demo", folder / "current"), samples / "season")
     command = sys.executable, "-P", ROOT / "examples/make_sample_data.py"
     subprocess.run(command, cwd=samples, env=CURRENT.environment, check=True, capture_output=True)
+    commands.write_own_sizes(samples / "season", samples / "tagged.csv")
     costs = Desk(CURRENT, samples).measure(
         commands.ON_SAMPLES, video=VISITS[0].video, block=BLOCK_NAMES["demo"]
     )
-    times_s = {f"fieldcam.{name}()": time_s for name, time_s in call_api(samples).items()}
-    return {line: cost.cpu_s for line, cost in costs.items()} | times_s
+    return {line: cost.cpu_s for line, cost in costs.items()} | call_api(samples)
 
 
 def compare_with_base(base: Checkout, size: str, costs: dict[str, Cost], folder: Path):
