@@ -22,7 +22,13 @@ from fieldcam._util import system
 from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, InvalidEntryError, decode_entry
-from fieldcam.storage.store.connection import APPLICATION_ID, SCHEMA_VERSION, fetch_rows
+from fieldcam.storage.store.connection import (
+    APPLICATION_ID,
+    SCHEMA_VERSION,
+    fetch_rows,
+    get_database_path,
+    translate_sqlite_errors,
+)
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX, RESULT_SUFFIX
 from fieldcam.storage.store.signing import SignedEntry
 from fieldcam.types import EntryId
@@ -139,6 +145,11 @@ class Journal:
         with self._lock:
             return fetch_rows(self._database, sql, *parameters)
 
+    def _select(self, sql: str, *parameters: object) -> list[Any]:
+        """Fetch all rows as tuples, which takes half the time for a farm's many."""
+        with self._lock, translate_sqlite_errors(get_database_path(self._database)):
+            return self._database.execute(sql, parameters).fetchall()
+
     @property
     def version(self) -> int:
         """A number that grows with every entry that any process stores."""
@@ -217,8 +228,7 @@ class Journal:
 
     def list_records(self) -> list[tuple[EntryId, int]]:
         """Return the device and sequence number of each entry that holds somebody's work."""
-        found = self.query(f"SELECT device, seq FROM journal WHERE {_IS_RECORD}")
-        return [(row["device"], row["seq"]) for row in found]
+        return self._select(f"SELECT device, seq FROM journal WHERE {_IS_RECORD}")
 
     def count_range(self, device: EntryId, first: int, last: int) -> tuple[int, int]:
         """Count the captures and the records among a range of a device's sequence numbers."""
@@ -243,8 +253,11 @@ class Journal:
 
     def list_files(self) -> list[NeededFile]:
         """Return the files that the entries need, once for each entry, newest first."""
-        sql = f"SELECT * FROM files WHERE name NOT IN ({_REPLACED_FILES}) ORDER BY rowid DESC"
-        return [NeededFile(**row) for row in self.query(sql)]
+        sql = (
+            f"SELECT {', '.join(NeededFile._fields)} FROM files"
+            f" WHERE name NOT IN ({_REPLACED_FILES}) ORDER BY rowid DESC"
+        )
+        return list(map(NeededFile._make, self._select(sql)))
 
     def list_sizes(self, device: EntryId, first: int, last: int) -> dict[str, int]:
         """Return the size by name of each file that a range of a device's entries needs."""
@@ -252,17 +265,17 @@ class Journal:
             "SELECT name, bytes FROM files WHERE device = ? AND seq BETWEEN ? AND ?"
             f" AND name NOT IN ({_REPLACED_FILES})"
         )
-        return {row["name"]: row["bytes"] for row in self.query(sql, device, first, last)}
+        return dict(self._select(sql, device, first, last))
 
     def group_files_of_captures(self) -> Iterator[tuple[EntryId, EntryId, int, list[str]]]:
         """Yield the ID, device, sequence number and file names of each entry that has an image."""
         sql = (
-            "SELECT entry, device, seq, group_concat(name) AS names FROM files"
+            "SELECT entry, device, seq, group_concat(name) FROM files"
             f" WHERE name NOT IN ({_REPLACED_FILES}) GROUP BY entry"
         )
-        for row in self.query(sql):
-            if any(map(is_image, names := row["names"].split(","))):
-                yield row["entry"], row["device"], row["seq"], names
+        for entry, device, seq, joined in self._select(sql):
+            if any(map(is_image, names := joined.split(","))):
+                yield entry, device, seq, names
 
     def list_replaced_files(self) -> set[str]:
         """Return the names of the unreadable results that no entry needs any longer."""

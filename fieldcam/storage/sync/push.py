@@ -1,6 +1,6 @@
 """Pushing to a remote: first the files, then the entries that refer to them."""
 
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -80,6 +80,13 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     Raises:
         RemoteUnreachableError: If it is not the folder that was synced to before.
     """
+    return _refresh(store, transport, target)[0]
+
+
+def _refresh(
+    store: StoreReader, transport: Transport, target: str
+) -> tuple[RemoteState, Collection[str]]:
+    """Update a remote's saved state, and return it with the objects that its entries need."""
     data = store.folder.path
     own = store.own_devices
     devices = store.journal.list_devices()
@@ -109,18 +116,20 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     wanted = [name for name in names if format_fingerprint(name.office) in trusted]
     receipts = _fetch_receipts(transport, wanted[:MAX_RECEIPTS])
     record_receipts(data, receipts)
+    needed = _list_sent_files(store.journal, SeqRanges.from_logs(log_bytes))
+    sizes = find_objects(transport, needed)
     state = replace(
         state,
         reached_at=datetime.now(UTC),
         shares_disk=is_on_same_disk(data, target),
         sent=frozenset(log_bytes),
         log_bytes=log_bytes,
-        lacking=_find_lacking(store.journal, transport, SeqRanges.from_logs(log_bytes)),
+        lacking=_to_names(path for path, size in needed.items() if sizes.get(path) != size),
         receipts=receipts,
         unknown_offices=frozenset(name.office for name in names) - {name.office for name in wanted},
     )
     save_if_used(data, state, arrived=False)
-    return state
+    return state, needed
 
 
 def _fetch_receipts(transport: Transport, names: Sequence[ReceiptName]) -> dict[str, Receipt]:
@@ -146,13 +155,6 @@ def _list_sent_files(journal: Journal, sent: SeqRanges) -> dict[str, int]:
         for first, last in ranges:
             sizes |= journal.list_sizes(device, first, last)
     return {get_object_path(name): size for name, size in sizes.items()}
-
-
-def _find_lacking(journal: Journal, transport: Transport, sent: SeqRanges) -> frozenset[str]:
-    """Return the files that the `sent` entries need, but the remote lacks at the right size."""
-    needed = _list_sent_files(journal, sent)
-    sizes = find_objects(transport, needed)
-    return _to_names(path for path, size in needed.items() if sizes.get(path) != size)
 
 
 def _to_names(paths: Iterable[str]) -> frozenset[str]:
@@ -186,8 +188,10 @@ def push_folder(
     data = store.folder.path
     journal = store.journal
     with TemporaryDirectory() as name:
-        state = refresh_remote_state(store, transport, target)
-        state = _doubt_unverified(store, transport, state)
+        state, needed = _refresh(store, transport, target)
+        # An unverified object counts as lacking, so that it is read or replaced.
+        unverified = _to_names(find_unverified(data, transport, needed))
+        state = replace(state, lacking=state.lacking | unverified)
         captures = _list_waiting(journal, state)
         done = 0
         uploaded = set[str]()
@@ -234,9 +238,9 @@ def push_folder(
             arrived = _count_complete(captures, state)
             yield PushProgress(arrived, arrived)
         except TargetFullError as error:
-            needed = _count_remaining_bytes(journal, state, uploaded) / 1e6
+            needed_mb = _count_remaining_bytes(journal, state, uploaded) / 1e6
             raise TargetFullError(
-                f"{target} is full, and {needed:,.1f} MB of photos remain to be synced.",
+                f"{target} is full, and {needed_mb:,.1f} MB of photos remain to be synced.",
                 "Free some space there and sync again. The files already copied are kept.",
             ) from error
         finally:
@@ -252,13 +256,6 @@ def _quarantine_replaced_logs(transport: FolderTransport, state: RemoteState) ->
         is_replaced = (log.device, log.first) in sent and (log.device, log.last) in sent
         if is_replaced and not is_intact(transport.folder / log.path):
             transport.quarantine(log.path)
-
-
-def _doubt_unverified(store: StoreReader, transport: Transport, state: RemoteState) -> RemoteState:
-    """Count a remote's unverified objects as lacking, so that a push reads or replaces them."""
-    needed = _list_sent_files(store.journal, state.seqs)
-    unverified = find_unverified(store.folder.path, transport, needed)
-    return replace(state, lacking=state.lacking | _to_names(unverified))
 
 
 def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> frozenset[str]:
