@@ -14,6 +14,7 @@ from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.formats import PICTURE, join_text, name_ods_formats
 from fieldcam.formats.spreadsheets.sheets import (
     FORMULA,
+    UNCALCULATED,
     WORKBOOK_ERRORS,
     Address,
     Sheet,
@@ -170,7 +171,10 @@ def _ods_cell_text(cell: Element, dates: set[str]) -> str:
         return day
     if kind == "float" and (value := cell.get(f"{_OFFICE}value")):
         return hide_linked_zero(value, is_formula=f"{_TABLE}formula" in cell.attrib)
-    return " ".join("".join(element.itertext()) for element in cell.findall(f"{_TEXT}p")).strip()
+    paragraphs = cell.findall(f"{_TEXT}p")
+    if f"{_TABLE}formula" in cell.attrib and not (kind or paragraphs):
+        return UNCALCULATED  # One that gave empty text has a type or an empty paragraph.
+    return " ".join("".join(element.itertext()) for element in paragraphs).strip()
 
 
 def _repeat_count(element: Element, what: str) -> int:
