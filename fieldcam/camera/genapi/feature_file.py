@@ -26,8 +26,12 @@ MAX_MEMBERS = 8
 _ROOT_START = b"<RegisterDescription"
 _LOCAL_HEADER = re.compile(rb"PK\x03\x04.{26}", re.DOTALL)
 _STORED = 0
-_CONTROLS = bytes(code for code in range(32) if code not in b"\t\n\r")
+_DATA_DESCRIPTOR = b"PK\x07\x08"
+_CONTROLS = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f]")
 """The characters that XML does not allow."""
+_COMMENT_OR_ROOT = re.compile(r"<!--.*?(?:-->|\Z)|(?P<root><RegisterDescription)", re.DOTALL)
+_WRAPPER = '<file xmlns:xsi="xsi" xmlns:xi="xi">'
+"""An element around the root, with the prefixes that some files use without declaring them."""
 _STRAY_AMPERSAND = re.compile(r"&(?!(?:amp|lt|gt|quot|apos|#\d{1,7}|#x[0-9A-Fa-f]{1,6});)")
 _NULL_GUID = "00000000-0000-0000-0000-000000000000"
 _ROOT_ATTRIBUTES = {
@@ -59,15 +63,16 @@ class FeatureFile:
 
 def load_feature_file(data: bytes) -> FeatureFile:
     """Parse a plain or zipped feature file, or raise FeatureFileError."""
-    content = extract_xml(data).translate(None, _CONTROLS)
-    if _ROOT_START not in content:
+    # The declaration is skipped, because cameras state the wrong encoding there.
+    text = _CONTROLS.sub("", decode_text(extract_xml(data)))
+    starts = (found.start() for found in _COMMENT_OR_ROOT.finditer(text) if found["root"])
+    if (start := next(starts, None)) is None:
         raise FeatureFileError(
             "The feature file is not valid XML (it has no RegisterDescription).",
             ASK_MANUFACTURER_HINT,
         )
-    # Tools print the camera's name before the root, and cameras declare the wrong encoding there.
-    # Without a DOCTYPE, there are no entities to expand.
-    text = decode_text(content[content.index(_ROOT_START) :])
+    # Tools print the camera's name before the root. Without a DOCTYPE, no entity can expand.
+    text = text[start:]
     try:
         root = _parse_root(text if "<![CDATA[" in text else _STRAY_AMPERSAND.sub("&amp;", text))
     except ParseError as error:
@@ -97,7 +102,9 @@ def _unzip(archive: bytes) -> bytes:
         method, packed_bytes, name_bytes, extra_bytes = struct.unpack("<8xH8xI4xHH", header[0])
         content = archive[header.end() + name_bytes + extra_bytes :][: packed_bytes or None]
         with suppress(zlib.error):
-            if method != _STORED:
+            if method == _STORED:
+                content = content.partition(_DATA_DESCRIPTOR)[0]
+            else:
                 inflater = zlib.decompressobj(-zlib.MAX_WBITS)
                 content = inflater.decompress(content, FEATURES.max_bytes + 1)
             # The checksum is in the header or after the data.
@@ -112,8 +119,8 @@ def _unzip(archive: bytes) -> bytes:
 
 def _parse_root(text: str) -> Element:
     """Return the root element without namespaces, ignoring whatever follows it."""
-    depth = elements = 0
-    for event, element in iterparse(StringIO(text), ("start", "end")):
+    depth = elements = -1  # The wrapper does not count.
+    for event, element in iterparse(StringIO(_WRAPPER + text), ("start", "end")):
         if event == "start":
             depth += 1
             elements += 1

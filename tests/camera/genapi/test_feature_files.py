@@ -411,3 +411,29 @@ def test_bad_file_gives_a_one_line_error(
 def test_a_dangling_reference_is_listed_as_a_problem() -> None:
     (entry,) = list_declared(load_feature_file(SMALL.replace(b">WidthMax<", b">Nope<")))
     assert "Nope" in entry["problem"]
+
+
+def zip_as_stream(content: bytes) -> bytes:
+    """Return an uncompressed archive whose sizes follow its data, as in one written to a pipe."""
+
+    class Pipe(io.BytesIO):
+        def tell(self) -> int:
+            raise OSError
+
+    with zipfile.ZipFile(pipe := Pipe(), "w") as archive:
+        archive.writestr("camera.xml", content)
+    return pipe.getvalue()
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        SMALL.decode().replace('"size"', '"温度 °C"').replace(">px<", ">㎜<").encode("utf-16"),
+        zip_as_stream(SMALL),
+        SMALL.replace(b'Comment="size"', b'xsi:type="size"'),
+        b"<!-- the <RegisterDescription> follows -->" + SMALL,
+    ],
+    ids=["UTF-16", "streamed", "undeclared prefix", "comment"],
+)
+def test_unusual_file_has_the_same_features(content: bytes) -> None:
+    assert load_feature_file(content).nodes.keys() == load_feature_file(SMALL).nodes.keys()
