@@ -7,11 +7,15 @@ starting at the upper left, with crosses as cut marks.
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
+from functools import cache
 from io import BytesIO
 from itertools import groupby, product
+from pathlib import Path
 
 import numpy as np
 from reportlab.lib.units import mm
+from reportlab.pdfbase.pdfmetrics import registerFont
+from reportlab.pdfbase.ttfonts import TTFont
 from reportlab.pdfgen.canvas import FILL_NON_ZERO, Canvas
 
 from fieldcam.errors import InputError
@@ -145,9 +149,21 @@ def _draw_card(canvas: Canvas, layout: SheetLayout, index: int, tag_id: int, cap
     canvas.setFont(FONT, LABEL_MM)
     canvas.drawCentredString(center_mm, y_mm + layout.caption_mm + 1.5, str(tag_id))
     if caption:
-        fitting_mm = (width_mm - 2 * ARM_MM) / canvas.stringWidth(caption, FONT, 1)
-        canvas.setFont(FONT, min(TEXT_MM, fitting_mm))
+        font = _load_caption_font()
+        caption = "".join(k if ord(k) in font.face.charToGlyph else "?" for k in caption)
+        fitting_mm = (width_mm - 2 * ARM_MM) / font.stringWidth(caption, 1)
+        canvas.setFont(font.fontName, min(TEXT_MM, fitting_mm))
         canvas.drawCentredString(center_mm, y_mm + 1.8, caption)
+
+
+@cache
+def _load_caption_font() -> TTFont:
+    """Register Matplotlib's font, because PDF's own ones have only Western European letters."""
+    from matplotlib import get_data_path
+
+    font = TTFont("DejaVuSans", Path(get_data_path(), "fonts/ttf/DejaVuSans.ttf"))
+    registerFont(font)
+    return font
 
 
 def _draw_cells(

@@ -141,3 +141,11 @@ def test_wrong_usage_gives_one_line_error(
     errors = [line for line in err.splitlines() if not line.startswith("Warning: ")]
     assert out == "" and len(errors) == 1
     assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("caption", "printed"), [("Łąka Třešeň", "Łąka Třešeň"), ("Сад 2", "Сад 2"), ("东 3", "? 3")]
+)
+def test_caption_keeps_the_letters_that_the_font_has(caption: str, printed: str) -> None:
+    document = make_tag_sheets({7: caption}, SheetLayout(Paper.A4, TAG_SIZE_MM, caption_mm=3.5))
+    assert printed in PdfDocument(document)[0].get_textpage().get_text_range()
