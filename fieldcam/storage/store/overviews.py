@@ -25,6 +25,8 @@ class Overview(NamedTuple):
     days: tuple[date, ...]
     last_measured: date | None
     trees: int
+    clusters: int
+    """This includes those that were measured, but are no longer on the route."""
     groups: list[Group]
 
 
@@ -58,5 +60,6 @@ def _build_overview(season: Season) -> Overview:
         tuple(season.visits),
         max(measured, default=None),
         len(season.trees),
+        len(season.tree_of),
         season.groups,
     )

@@ -51,7 +51,7 @@ def list_blocks(*, as_json: Json = False, data: DataFolder = None) -> None:
             "variety": block.variety,
             "season": block.season,
             "trees": overview.trees,
-            "clusters": len(overview.route),
+            "clusters": overview.clusters,
             "visits": len(overview.days),
             "parts": len(block.members),
         }

@@ -21,6 +21,7 @@ from support.walks.stored import (
 )
 
 import fieldcam
+from fieldcam.season.commands.blocks import import_route
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import forecast_block
 from fieldcam.storage.journal import events
@@ -41,6 +42,7 @@ from fieldcam.storage.store.overviews import load_overview
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.tracking import tracker
+from fieldcam.types import PlannedRoute, PlannedStop
 from fieldcam.workflows.walk.messages import Done
 
 SIZES = "SELECT date, tag, number, diameter_mm, rate_mm_per_day FROM fruitlets ORDER BY 1, 2, 3"
@@ -192,3 +194,14 @@ def test_route_is_read_without_a_fold_until_its_block_changes(tmp_path: Path) ->
         assert load_overview(store, block)[:2] == ((8, 9), (day,))
         with patch.object(type(store), "load_season", side_effect=AssertionError):
             assert load_overview(store, block)[:2] == ((8, 9), (day,))
+
+
+def test_overview_counts_the_measured_clusters_that_left_the_route(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        store.append(
+            *(Calipered(made.visit(), tag, number=1, diameter_mm=8) for tag in made.tags[:2])
+        )
+        import_route(store, made.block, PlannedRoute((PlannedStop("A", 400),), ()), True)
+        overview = load_overview(store, made.season.block)
+    assert (overview.route, overview.clusters) == ((400,), 3)
