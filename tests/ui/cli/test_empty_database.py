@@ -15,7 +15,7 @@ sync --status
 sync {other}
 sync --pull {other}
 backup {other}
-growth
+forecast
 export csv {other}/sizes.csv
 reprocess
 office status
