@@ -159,7 +159,7 @@ def _trend_section(summary: ForecastSummary) -> Html:
     if not summary.has_trend:
         text = "There is only one forecast so far. Another visit will show whether it holds."
         return section("Trend", element("p", text))
-    caption = "The forecast at each visit, with its 90% confidence interval for the whole block."
+    caption = "The forecast by visit, with its 90% confidence interval for the whole block."
     return section("Trend", figure(plot_trend(summary), caption))
 
 
