@@ -94,10 +94,11 @@ def extract_xml(data: bytes) -> bytes:
 
 
 def _unzip(archive: bytes) -> bytes:
-    """Return the first member that is a feature file, or raise FeatureFileError.
+    """Return the member that is a feature file, or else the first, or raise FeatureFileError.
 
     `zipfile` refuses the malformed extra field in the directory of some cameras' archives.
     """
+    members = []
     for header in islice(_LOCAL_HEADER.finditer(archive), MAX_MEMBERS):
         method, packed_bytes, name_bytes, extra_bytes = struct.unpack("<8xH8xI4xHH", header[0])
         content = archive[header.end() + name_bytes + extra_bytes :][: packed_bytes or None]
@@ -109,12 +110,14 @@ def _unzip(archive: bytes) -> bytes:
                 content = inflater.decompress(content, FEATURES.max_bytes + 1)
             # The checksum is in the header or after the data.
             is_intact = zlib.crc32(content).to_bytes(4, "little") in archive
-            if len(content) > FEATURES.max_bytes or (is_intact and _ROOT_START in content):
-                return content
-    raise FeatureFileError(
-        "The zip archive has no feature file, or it is corrupted or encrypted.",
-        ASK_MANUFACTURER_HINT,
-    )
+            if is_intact or len(content) > FEATURES.max_bytes:
+                members.append(content)
+    if not members:
+        raise FeatureFileError(
+            "The zip archive has no feature file, or it is corrupted or encrypted.",
+            ASK_MANUFACTURER_HINT,
+        )
+    return next((content for content in members if _ROOT_START in content), members[0])
 
 
 def _parse_root(text: str) -> Element:

@@ -156,7 +156,7 @@ def test_the_library_accepts_the_cleaned_file() -> None:
         (HEAD.encode() + b"<Group>" * 50, "is nested too deeply"),
         (feature_file('<Integer Name="a"/>' * 101_000), "too many elements"),
         (SMALL + b" " * FEATURES.max_bytes, "16 MiB"),
-        (zipped(b"read me", "read_me.txt"), "has no feature file"),
+        (zipped(b"read me", "read_me.txt"), "not valid XML"),
         (EMPTY_ZIP, "has no feature file"),
         (zipped(method=zipfile.ZIP_STORED).replace(b">16<", b">18<"), "corrupted"),
         (zipped(SMALL + b" " * FEATURES.max_bytes), "16 MiB"),
