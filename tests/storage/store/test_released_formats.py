@@ -2,8 +2,8 @@
 
 import csv
 import json
+import shutil
 import sqlite3
-import tarfile
 from contextlib import closing
 from datetime import date
 from pathlib import Path
@@ -34,8 +34,8 @@ FRUITLETS = (
 
 
 def unpack(folder: Path, number: int) -> Path:
-    with tarfile.open(SAMPLES / f"{number}.tar.xz") as archive:
-        archive.extractall(folder, filter="data")
+    # Debian 12's Python 3.11.2 has no `filter`, and the archives are our own.
+    shutil.unpack_archive(SAMPLES / f"{number}.tar.xz", folder)
     return folder / "data"
 
 
