@@ -150,7 +150,8 @@ def select_fitting_views(
             matching = _match_view(reconstruction, view)
             if _is_fit_sufficient(reconstruction, view, matching, is_identified):
                 fitting.append(view)
-    return fitting
+    # One of many views may fit by chance, although the pass is of another cluster.
+    return fitting if 2 * len(fitting) >= sum(bool(view.target) for view in later) else []
 
 
 @lru_cache(maxsize=32)

@@ -2,8 +2,9 @@
 
 import numpy as np
 import pytest
-from support.factories.clusters import Sphere, later, made_scan, ring
+from support.factories.clusters import Sphere, later, made_scan, ring, zigzag
 
+from fieldcam.tracking.fusion import select_fitting_views
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types.fruitlet_lists import Ambiguity
 
@@ -31,3 +32,11 @@ def test_fruit_that_the_last_list_left_out_joins_only_if_the_views_are_sure(dist
     )
     first, second = track_fruitlets(scans).values()
     assert (len(first.rows), len(second.rows)) == (4, rows)
+
+
+def test_one_view_that_fits_by_chance_does_not_join_a_loop():
+    loop = made_scan(0, ring(), 0, -30, 30).views
+    other = made_scan(1, zigzag(), 0, -30, 30).views
+    fitting = made_scan(2, ring(), 10, 20).views
+    assert select_fitting_views(loop, [*other, fitting[0]], is_lenient=False) == []
+    assert select_fitting_views(loop, [other[0], *fitting], is_lenient=False) == list(fitting)
