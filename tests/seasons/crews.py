@@ -876,9 +876,10 @@ class WalkingCrew(Crew):
 
     def _retake(self, tag_id: int) -> None:
         """Press Retake until the cluster has no photo left."""
-        if self._load_list(tag_id).is_confirmed:
-            self.open_check(tag_id).press(Control.REOPEN)
         while self.load_season().get_scan(tag_id, self.day).active:
+            # Without the other crew's loop, a list that was confirmed before it counts again.
+            if self._load_list(tag_id).is_confirmed:
+                self.open_check(tag_id).press(Control.REOPEN)
             self._give_at(tag_id, captures.retake)
 
     def _retake_by_mistake(self, tag_id: int) -> None:
