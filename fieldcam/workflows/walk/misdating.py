@@ -4,7 +4,7 @@ A computer without a clock battery starts at the time of its shutdown, so the ne
 last one. Two things show that: fruit that has grown within one scan, and a clock that jumps ahead.
 """
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, timedelta
 from itertools import groupby, pairwise, takewhile
@@ -21,6 +21,7 @@ from fieldcam.storage.journal.season import Capture, Scan, Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId
+from fieldcam.types.stored_lists import StoredList
 
 MIN_BREAK_S = 6 * 3600.0
 """A pause of this length may be the time between two visits."""
@@ -283,13 +284,23 @@ def _makes_room(store: Store, season: Season, step: Entry) -> bool:
         return isinstance(event, events.Undone | events.PassExcluded | events.Skipped)
     undone = (store.journal.find(undo.events[0].parent or "") for undo in season.undos)
     scan = event.tag_id, season.days.get(event.visit)  # Each crew may have its own ID for the day.
-    is_confirmed = {
-        entry: stored.checked.confirmation is not None
+    known = {
+        entry: stored.checked
         for entry in filter(None, (*season.entries, *undone))
         for stored in entry.events
         if isinstance(stored, events.ListStored)
         and (stored.tag_id, season.days.get(stored.visit)) == scan
+        and step.has_seen(entry)
     }
-    known = [entry for entry in is_confirmed if step.has_seen(entry)]
-    latest = (entry for entry in known if not any(other.has_seen(entry) for other in known))
-    return event.checked.confirmation is None and any(is_confirmed[entry] for entry in latest)
+    # A retake of a later loop brings back the list that was stored for the remaining photos.
+    of_same_photos = {
+        entry: stored for entry, stored in known.items() if stored.views == event.checked.views
+    }
+    was_confirmed = _ends_confirmed(known) or _ends_confirmed(of_same_photos)
+    return event.checked.confirmation is None and was_confirmed
+
+
+def _ends_confirmed(lists: Mapping[Entry, StoredList]) -> bool:
+    """Return whether one of the latest of some lists is confirmed."""
+    latest = (entry for entry in lists if not any(other.has_seen(entry) for other in lists))
+    return any(lists[entry].confirmation is not None for entry in latest)
