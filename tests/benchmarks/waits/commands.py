@@ -45,6 +45,9 @@ ON_A_FOLDER = (
     "recover --yes",
     "reprocess --back --block {block}",
     "forecast {table} --bloom-clusters 70 --target 100",
+)
+"""In order, since later ones use what the earlier ones leave. The first ingest meets the laptop."""
+ON_A_FIELD_FOLDER = (
     "import {table} --block Table",
     "route import route.csv --block New",
     "block rename New Newer",
@@ -52,7 +55,7 @@ ON_A_FOLDER = (
     "block split Table",
     "block undo",
 )
-"""In order, since later ones use what the earlier ones leave. The first ingest meets the laptop."""
+"""A simulated folder refuses the first two of these, and the others need their blocks."""
 ON_SAMPLES = (
     "--help",
     "completion bash",

@@ -62,10 +62,12 @@ def measure_season(size: str, folder: Path) -> tuple[dict[str, Cost], dict[str, 
     write_route(desk.folder / "route.csv", CLUSTERS[size])
     data = desk.folder / "data"
     times_s = call_api(desk.folder, data, table) | call_api(desk.folder, data)
+    lines = commands.ON_A_FOLDER
     if size != "demo":  # The app opens a simulated folder only to play the demo.
+        lines += commands.ON_A_FIELD_FOLDER
         screens_s = time_screens(data, has_several_blocks=size == "farm")
         times_s |= {f"{name} screen": time_s for name, time_s in screens_s.items()}
-    return desk.measure(commands.ON_A_FOLDER, table=table.name, block=BLOCK_NAMES[size]), times_s
+    return desk.measure(lines, table=table.name, block=BLOCK_NAMES[size]), times_s
 
 
 def measure_samples(folder: Path) -> dict[str, float]:
@@ -127,6 +129,8 @@ def measure_waits(base: Checkout, folder: Path) -> list[Outcome]:
     times_s = defaultdict(dict)
     peaks_mb = defaultdict(dict)
     outcomes = []
+    for name, time_s in measure_samples(folder).items():
+        times_s[name]["demo"] = time_s
     for size in CLUSTERS:
         costs, others_s = measure_season(size, folder)
         for line, cost in costs.items():
@@ -135,8 +139,6 @@ def measure_waits(base: Checkout, folder: Path) -> list[Outcome]:
             times_s[name][size] = time_s
         if size in RATIOS_TO_BASE:
             outcomes += compare_with_base(base, size, costs, folder)
-    for name, time_s in measure_samples(folder).items():
-        times_s[name]["demo"] = time_s
     rows = [
         [name, *(f"{row[size]:.2f}" if size in row else "" for size in CLUSTERS)]
         for name, row in times_s.items()
