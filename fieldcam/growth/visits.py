@@ -120,12 +120,7 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
 
 def _list_rounds(block: BlockRecord) -> dict[int, Schedule]:
     """Return each cluster's days, joining those on which calipers sized its other fruit."""
-    sized: dict[tuple[int, date], set[str]] = {}
-    if block.source is SizeSource.CALIPERS:
-        for fruitlet in block.fruitlets:
-            for day, seen in fruitlet.sightings.items():
-                if seen.diameter_mm is not None:
-                    sized.setdefault((fruitlet.tag_id, day), set()).add(fruitlet.fruitlet)
+    sized = block.sized if block.source is SizeSource.CALIPERS else {}
     rounds: dict[int, Schedule] = {}
     for day in block.visits:
         for tag in block.visited.get(day, ()):

@@ -131,7 +131,7 @@ class TableCells:
     """What the table would give if content mattered that was neither understood nor dismissed."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class BlockRecord:
     """All tagged clusters of one variety of one orchard in one season."""
 
@@ -163,6 +163,16 @@ class BlockRecord:
     """The sampled trees by their labels, if more than those is known."""
     cluster_of: Mapping[int, int] = field(default_factory=dict)
     """The number that a table gave to each cluster whose tag fieldcam made up."""
+
+    @cached_property
+    def sized(self) -> Mapping[tuple[int, date], Set[str]]:
+        """The names of the fruitlets that have a size, by tag and day."""
+        names: dict[tuple[int, date], set[str]] = {}
+        for fruitlet in self.fruitlets:
+            for day, seen in fruitlet.sightings.items():
+                if seen.diameter_mm is not None:
+                    names.setdefault((fruitlet.tag_id, day), set()).add(fruitlet.fruitlet)
+        return names
 
     def get_tree(self, tag_id: int) -> Tree:
         """Return a cluster's tree, which has no name if it is unknown."""
