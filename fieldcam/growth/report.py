@@ -170,7 +170,11 @@ def _choose_trend_days(block: BlockRecord, forecast: Forecast) -> list[date]:
     if len(days) <= MAX_TREND_VISITS:
         return days
     step = (len(days) - 1) / (MAX_TREND_VISITS - 1)
-    return sorted({forecast.end.first, *(days[round(k * step)] for k in range(MAX_TREND_VISITS))})
+    chosen = [days[round(k * step)] for k in range(MAX_TREND_VISITS)]
+    end = forecast.end.first
+    if end not in chosen:
+        chosen.remove(min(chosen[1:-1], key=lambda day: abs(day - end)))
+    return sorted({end, *chosen})
 
 
 def _forecast_with_odd_clusters(

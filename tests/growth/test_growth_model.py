@@ -447,3 +447,8 @@ def test_trend_of_a_daily_series_is_thinned_out() -> None:
     ends = [forecast.end.first for forecast in compute_growth_report(block).trend]
     assert (len(ends), ends[0], ends[-1]) == (9, days[1], days[-1])
     assert {(later - earlier).days for earlier, later in pairwise(ends)} == {3, 4}
+
+    skipped = days[10]
+    trend = compute_growth_report(block, between=(None, skipped)).trend
+    assert skipped not in ends
+    assert len(trend) == 9 and skipped in [forecast.end.first for forecast in trend]
