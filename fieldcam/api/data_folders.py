@@ -186,12 +186,10 @@ class DataFolder:
 
     def compare(self, control: str | None = None, **options: Any) -> Comparison:  # noqa: ANN401
         """Forecast each block and treatment of the newest season, like `Block.compare`."""
-        from fieldcam.season.queries.forecast import list_newest_blocks
-        from fieldcam.storage.store.overviews import load_overview
+        from fieldcam.season.queries.forecast import list_newest_groups
 
         forecasters: dict[Group, partial[Forecast]] = {}
-        for block in list_newest_blocks(self.store):
-            groups = load_overview(self.store, block).groups
+        for block, groups in list_newest_groups(self.store).items():
             forecasters |= _bind_groups(self, block.id, groups, options)
         return compare_groups(forecasters, control)
 

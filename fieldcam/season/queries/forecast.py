@@ -128,16 +128,15 @@ def forecast_treatments(
     return summarize_trial(forecasters, find_control(forecasters))
 
 
-def list_newest_blocks(store: StoreReader) -> list[Block]:
-    """Return the blocks that were measured in the newest season, or raise InputError."""
-    last_days = {}
-    for block in store.load_catalog().blocks:
-        if (day := load_overview(store, block).last_measured) is not None:
-            last_days[block] = day
+def list_newest_groups(store: StoreReader) -> dict[Block, list[Group]]:
+    """Return the groups of each block of the newest season, or raise InputError."""
+    overviews = {block: load_overview(store, block) for block in store.load_catalog().blocks}
+    last_days = {block: day for block in overviews if (day := overviews[block].last_measured)}
     if not last_days:
         raise InputError("No block has been measured yet.", "Walk one, or import a table.")
     newest = max(last_days.values())
-    return [block for block, day in last_days.items() if newest - day <= MAX_SEASON]
+    recent = (block for block, day in last_days.items() if newest - day <= MAX_SEASON)
+    return {block: overviews[block].groups for block in recent}
 
 
 def estimate_cutoff(season: StoredSeason, day: date, treatment: str = "") -> float | None:

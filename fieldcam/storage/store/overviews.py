@@ -1,6 +1,7 @@
-"""What other blocks and the list of blocks need to know of a block, without folding its season.
+"""A cache of each block's route, visits and treatments.
 
-A fold takes half a second, so each overview is stored with a stamp of the entries behind it.
+Loading a season takes half a second, which is too slow for a list of ten blocks. A cached overview
+is used only while its stamp matches the block's entries.
 """
 
 from contextlib import suppress
@@ -15,7 +16,7 @@ from fieldcam.storage.store.stamps import compute_stamp
 from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.types import Group
 
-_KEY = "route of {}"
+_KEY = "overview of {}"
 
 
 class Overview(NamedTuple):
