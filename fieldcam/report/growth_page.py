@@ -22,7 +22,7 @@ from fieldcam.report.page import (
     table,
 )
 from fieldcam.report.plots import plot_growth_curves, plot_rate_histogram, plot_sets, plot_trend
-from fieldcam.report.summary import ClusterSummary, CropVerdict, ForecastSummary
+from fieldcam.report.summary import REPORTED_STRIPS, ClusterSummary, CropVerdict, ForecastSummary
 from fieldcam.report.trials import TrialSummary
 
 VERDICT_CLASSES = {
@@ -37,8 +37,6 @@ SOME_PHOTOS = (
     "Clusters with uncertain matches are the first to get photos here. To see any other, check it"
     " on the app's Route screen."
 )
-PRINTED_CLUSTERS = 6
-"""The number of clusters printed, as set by the `first-on-paper` CSS rule."""
 
 
 def render_report(shown: ForecastSummary | TrialSummary) -> str:
@@ -124,7 +122,8 @@ def _tree_section(summaries: Mapping[str, ForecastSummary]) -> Html:
     head = ["Tree", *["Replicate"] * has_replicates, "Clusters", "Fruitlets", "Set", "Fruit/tree"]
     rows = []
     for title, summary in summaries.items():
-        rows += [[title]] if title else []
+        if title:
+            rows.append([title])
         for tree in summary.trees:
             fruit = format_optional(tree.crop.fruit if tree.crop else None, ".0f")
             figures = str(tree.clusters), str(tree.counts.initial), format_percent(tree.set_pct)
@@ -200,7 +199,7 @@ def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
         head = ["", *head]
         columns = f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."
-    rest = element("p", more, "paper") if len(rows) > PRINTED_CLUSTERS else ""
+    rest = element("p", more, "paper") if len(rows) > REPORTED_STRIPS else ""
     listed = element("div", table(head, rows, columns), "first-on-paper")
     has_some_photos = bool(clusters) and clusters[0].strip and not clusters[-1].strip
     about = element("p", SOME_PHOTOS, "quiet") if has_some_photos else ""

@@ -52,7 +52,7 @@ class CropVerdict(StrEnum):
 
 
 REPORTED_STRIPS = 6
-"""The clusters that a report shows in photos. Each takes 0.1 s, and a page prints this many."""
+"""The clusters with photos, at 0.1 s each. The CSS rule `first-on-paper` prints as many."""
 _VERDICTS = {
     RecommendationCode.THIN_AGAIN: CropVerdict.TOO_MANY,
     RecommendationCode.HAND_THIN: CropVerdict.TOO_MANY,
