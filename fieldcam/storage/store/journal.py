@@ -26,8 +26,7 @@ from fieldcam.storage.store.connection import (
     APPLICATION_ID,
     SCHEMA_VERSION,
     fetch_rows,
-    get_database_path,
-    translate_sqlite_errors,
+    fetch_tuples,
 )
 from fieldcam.storage.store.folder import CALIBRATION_SUFFIX, RESULT_SUFFIX
 from fieldcam.storage.store.signing import SignedEntry
@@ -146,9 +145,8 @@ class Journal:
             return fetch_rows(self._database, sql, *parameters)
 
     def _select(self, sql: str, *parameters: object) -> list[Any]:
-        """Fetch all rows as tuples, which takes half the time for a farm's many."""
-        with self._lock, translate_sqlite_errors(get_database_path(self._database)):
-            return self._database.execute(sql, parameters).fetchall()
+        with self._lock:
+            return fetch_tuples(self._database, sql, *parameters)
 
     @property
     def version(self) -> int:
