@@ -162,7 +162,8 @@ def test_corrupted_copy_without_an_original_is_not_sent(laptop: Laptop, tmp_path
     (laptop.path / copy.relative_to(stick)).unlink()
     assert sync(laptop, stick).remote.sent == 1
     with laptop.opened() as store:
-        assert refresh_remote_state(store, open_remote(str(stick)), str(stick)).lacking
+        state, _ = refresh_remote_state(store, open_remote(str(stick)), str(stick))
+        assert state.lacking
 
 
 def test_verified_images_are_not_read_again(

@@ -74,19 +74,14 @@ def list_stored_captures(journal: Journal) -> list[StoredCapture]:
     ]
 
 
-def refresh_remote_state(store: StoreReader, transport: Transport, target: str) -> RemoteState:
-    """Update a remote's saved state from its file listing and receipts.
+def refresh_remote_state(
+    store: StoreReader, transport: Transport, target: str
+) -> tuple[RemoteState, Collection[str]]:
+    """Update a remote's saved state, and return it with the objects that its entries need.
 
     Raises:
         RemoteUnreachableError: If it is not the folder that was synced to before.
     """
-    return _refresh(store, transport, target)[0]
-
-
-def _refresh(
-    store: StoreReader, transport: Transport, target: str
-) -> tuple[RemoteState, Collection[str]]:
-    """Update a remote's saved state, and return it with the objects that its entries need."""
     data = store.folder.path
     own = store.own_devices
     devices = store.journal.list_devices()
@@ -188,7 +183,7 @@ def push_folder(
     data = store.folder.path
     journal = store.journal
     with TemporaryDirectory() as name:
-        state, needed = _refresh(store, transport, target)
+        state, needed = refresh_remote_state(store, transport, target)
         # An unverified object counts as lacking, so that it is read or replaced.
         unverified = _to_names(find_unverified(data, transport, needed))
         state = replace(state, lacking=state.lacking | unverified)
