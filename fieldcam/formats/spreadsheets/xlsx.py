@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from contextlib import closing
 from datetime import datetime
 from io import BytesIO
@@ -23,6 +23,7 @@ from fieldcam.formats.spreadsheets.sheets import (
     FORMULA,
     UNCALCULATED,
     WORKBOOK_ERRORS,
+    Address,
     Sheet,
     check_limit,
     collect_rows,
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
 _NUMBERED_ROW = b'<row r="'
 """Removing a row without a number would move the later ones."""
 _EMPTY_ROW = re.compile(_NUMBERED_ROW + rb"[^>]*(?:/>|>(?:<c [^>]*(?:/>|></c>))*</row>)")
+_FORMULA_END = re.compile(rb"[/:]f>")
 _STRICT = re.compile(rb"http://purl\.oclc\.org/ooxml/(\w+)/")
 """The namespaces of Strict Open XML (ISO/IEC 29500), whose cells are those of ordinary Excel."""
 
@@ -57,17 +59,27 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
     from openpyxl import load_workbook
 
     data = _repack(name, data)
-    # Load twice, to get both the formulas and their cached values.
-    with (
-        closing(
-            load_workbook(BytesIO(data), read_only=True, data_only=True, rich_text=True)
-        ) as values,
-        closing(load_workbook(BytesIO(data), read_only=True)) as written,
-        ZipFile(BytesIO(data)) as archive,
-    ):
-        check_limit(name, len(values.worksheets), MAX_SHEETS, "sheets")
-        both = zip(values.worksheets, written.worksheets, strict=True)
-        return [_parse_xlsx_sheet(name, archive, sheet, formulas) for sheet, formulas in both]
+    book = load_workbook(BytesIO(data), read_only=True, data_only=True, rich_text=True)
+    with closing(book), ZipFile(BytesIO(data)) as archive:
+        check_limit(name, len(book.worksheets), MAX_SHEETS, "sheets")
+        formulas = _find_formulas(name, data) if _FORMULA_END.search(data) else {}
+        return [
+            _parse_xlsx_sheet(name, archive, sheet, formulas.get(sheet.title, set()))
+            for sheet in book.worksheets
+        ]
+
+
+def _find_formulas(name: str, data: bytes) -> dict[str, set[Address]]:
+    """Return each sheet's cells with a formula. openpyxl needs a second pass to find them."""
+    from openpyxl import load_workbook
+
+    found: dict[str, set[Address]] = {}
+    with closing(load_workbook(BytesIO(data), read_only=True)) as book:
+        for sheet in book.worksheets:
+            cells = (cell for _, row in _xlsx_rows(name, sheet) for cell in row)
+            formulas = (cell for cell in cells if cell.data_type == "f")
+            found[sheet.title] = {(cell.row, cell.column - 1) for cell in formulas}
+    return found
 
 
 def _repack(name: str, data: bytes) -> bytes:
@@ -100,30 +112,33 @@ def _drop_empty_rows(block: bytes) -> bytes:
 
 
 def _parse_xlsx_sheet(
-    file: str, archive: ZipFile, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet
+    file: str, archive: ZipFile, values: ReadOnlyWorksheet, formulas: Set[Address]
 ) -> Sheet:
-    """Convert an Excel worksheet, given with computed `values` and as `written` formulas."""
+    """Convert an Excel worksheet that was loaded with its formulas' computed values."""
     title = values.title.strip()
     name = f"{file}, sheet {title}"
     dates: set[str] = set()
     part = vars(values)["_worksheet_path"]
     formats = read_xlsx_inline_formats(archive, part)
 
-    def read(cell: ReadOnlyCell, source: ReadOnlyCell) -> str:
+    def read(address: Address, cell: ReadOnlyCell) -> str:
         names = name_xlsx_formats(cell)
-        if source.data_type == "f":
+        if is_formula := address in formulas:
             names.add(FORMULA)
         if names:
-            formats.setdefault((cell.row, cell.column - 1), set()).update(names)
+            formats.setdefault(address, set()).update(names)
         if cell.value is None:  # The type "str" means that a formula gave empty text.
-            return UNCALCULATED if source.value is not None and cell.data_type != "str" else ""
+            return UNCALCULATED if is_formula and cell.data_type != "str" else ""
         if isinstance(cell.value, datetime):
             dates.add(day := cell.value.date().isoformat())
             return day
-        return hide_linked_zero(str(cell.value), is_formula=source.data_type == "f")
+        return hide_linked_zero(str(cell.value), is_formula)
 
-    both = zip(_xlsx_rows(name, values), _xlsx_rows(name, written), strict=True)
-    rows = collect_rows(name, ((n, map(read, row, source)) for (n, row), (_, source) in both))
+    def read_rows() -> Iterator[tuple[int, list[str]]]:
+        for number, row in _xlsx_rows(name, values):
+            yield number, [read((number, column), cell) for column, cell in enumerate(row)]
+
+    rows = collect_rows(name, read_rows())
     comments = read_xlsx_comments(archive, part)
     texts = read_xlsx_texts(archive, part)
     return Sheet(file, title, rows, frozenset(dates), "", formats, comments, texts)
