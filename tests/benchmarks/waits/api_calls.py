@@ -1,7 +1,4 @@
-"""Print the CPU time of each function of the Python API as JSON: `api_calls.py [DATA [TABLE]]`.
-
-Without arguments, it times those that take photos, on the sample files in the current folder.
-"""
+"""Print the CPU time of each function of the Python API as JSON: `api_calls.py GROUP [PATH]`."""
 
 import json
 import resource
@@ -38,12 +35,15 @@ def call_on_folder(data):
         call(folder.compare)
 
 
-def call_on_season(data, table):
+def call_on_block(data):
     with call(fieldcam.open, data) as folder:
         block = call(folder.block, None)
         call_exports(call(block.forecast))
         call_exports(call(block.compare))
         call_exports(block)
+
+
+def call_on_table(table):
     calipers = call(fieldcam.read_calipers, table)
     call(calipers.forecast, bloom_clusters=70, target=100)
     call(calipers.compare)
@@ -51,6 +51,7 @@ def call_on_season(data, table):
 
 
 def call_on_samples():
+    """Call the functions that take photos, on the sample files in the current folder."""
     result = call(fieldcam.size, "left.png", "right.png", "camera.yml")
     call_exports(result)
     scan = fieldcam.Scan(calibration="camera.yml", day="2026-05-21")
@@ -66,6 +67,14 @@ def call_on_samples():
     call(fieldcam.scan_video, VISITS[0].video, calibration="camera.yml")
 
 
+GROUPS = {
+    "folder": call_on_folder,
+    "block": call_on_block,
+    "table": call_on_table,
+    "samples": call_on_samples,
+}
+
 if __name__ == "__main__":
-    (call_on_samples, call_on_folder, call_on_season)[len(sys.argv) - 1](*sys.argv[1:])
+    _, group, *paths = sys.argv
+    GROUPS[group](*paths)
     sys.stdout.write(json.dumps(times_s))

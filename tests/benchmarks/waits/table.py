@@ -1,6 +1,6 @@
 """The table of all waits, and the ratios that it must keep.
 
-Times are CPU seconds, which a busy computer hardly changes, and which leave out waiting for a disk.
+Times are CPU seconds, which leave out waiting for a disk. Busy cores can still double them.
 """
 
 import json
@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections import defaultdict
 from pathlib import Path
+from statistics import median
 
 from benchmarks.checkouts import CURRENT, ROOT, Checkout
 from benchmarks.figures import Figure, Outcome
@@ -30,6 +31,8 @@ FULL_DRIVE = Figure("sync to a drive with ten farms, against an empty one", "tim
 MANY_DATES = Figure("table with 40 dates, against 10, apart from starting", "times", limit=4)
 MAX_GROWTH = 12
 """The most that ten times the input may take, as a multiple of the time and of the memory."""
+RUNS = 3
+"""For work that can be repeated, because one run's time varies by more than a limit's margin."""
 MIN_JUDGED_S = 0.1
 """A shorter time counts as this, because the clock's steps would decide its ratio."""
 
@@ -50,8 +53,8 @@ def prepare_data(checkout: Checkout, size: str, folder: Path) -> Path:
     return data
 
 
-def call_api(folder: Path, *arguments: Path) -> dict[str, float]:
-    command = sys.executable, "-P", HERE / "api_calls.py", *arguments
+def call_api(folder: Path, group: str, *paths: Path) -> dict[str, float]:
+    command = sys.executable, "-P", HERE / "api_calls.py", group, *paths
     return json.loads(subprocess.check_output(command, cwd=folder, env=CURRENT.environment))
 
 
@@ -61,7 +64,9 @@ def measure_season(size: str, folder: Path) -> tuple[dict[str, Cost], dict[str, 
     table = write_table(desk.folder / "table.csv", max(CLUSTERS[size], 14))
     write_route(desk.folder / "route.csv", CLUSTERS[size])
     data = desk.folder / "data"
-    times_s = call_api(desk.folder, data, table) | call_api(desk.folder, data)
+    times_s = call_api(desk.folder, "block", data) | call_api(desk.folder, "folder", data)
+    runs = [call_api(desk.folder, "table", table) for _ in range(RUNS)]
+    times_s |= {name: median(run[name] for run in runs) for name in runs[0]}
     lines = commands.ON_A_FOLDER
     if size != "demo":  # The app opens a simulated folder only to play the demo.
         lines += commands.ON_A_FIELD_FOLDER
@@ -81,20 +86,25 @@ def measure_samples(folder: Path) -> dict[str, float]:
     costs = Desk(CURRENT, samples).measure(
         commands.ON_SAMPLES, video=VISITS[0].video, block=BLOCK_NAMES["demo"]
     )
-    return {line: cost.cpu_s for line, cost in costs.items()} | call_api(samples)
+    return {line: cost.cpu_s for line, cost in costs.items()} | call_api(samples, "samples")
 
 
-def compare_with_base(base: Checkout, size: str, costs: dict[str, Cost], folder: Path):
-    """Yield the outcomes of the commands that must be faster than in 0.11.0."""
-    desk = open_desk(base, prepare_data(base, size, folder / "base"), folder / "desk")
+def compare_with_base(base: Checkout, size: str, folder: Path):
+    """Yield the outcomes of the commands that must be faster than in 0.11.0, run by turns."""
+    desks = [
+        open_desk(checkout, prepare_data(checkout, size, folder / name), folder / name / "desk")
+        for name, checkout in (("current", CURRENT), ("base", base))
+    ]
     ratios = RATIOS_TO_BASE[size]
     last = max(map(commands.ON_A_FOLDER.index, ratios))
-    needed = (*ratios, "sync", "--data office")
-    lines = tuple(line for line in commands.ON_A_FOLDER[: last + 1] if line.startswith(needed))
-    base_costs = desk.measure(lines)
-    for line, ratio in ratios.items():
-        figure = Figure(f"{size}: {line}")
-        yield Outcome(figure, [costs[line].cpu_s], [base_costs[line].cpu_s], ratio)
+    for line in commands.ON_A_FOLDER[: last + 1]:
+        if not line.startswith((*ratios, "sync", "--data office")):
+            continue
+        count = RUNS if line in ratios and line != commands.INGEST else 1
+        runs = [[desk.measure((line,))[line].cpu_s for desk in desks] for _ in range(count)]
+        if line in ratios:
+            current_s, base_s = zip(*runs, strict=True)
+            yield Outcome(Figure(f"{size}: {line}"), current_s, base_s, ratios[line])
 
 
 def compare_drives(folder: Path) -> Outcome:
@@ -105,12 +115,12 @@ def compare_drives(folder: Path) -> Outcome:
 
 
 def compare_date_counts(folder: Path) -> Outcome:
-    """Compare the best of three runs. The time for the smallest table is that of starting."""
+    """Compare the best runs. The time for the smallest table is that of starting."""
     desk = Desk(CURRENT, folder)
     times_s = []
     for cluster_count, date_count in (2, 2), (70, 10), (70, 40):
         table = write_table(folder / "dates.csv", cluster_count, date_count)
-        times_s.append(min(desk.run(f"forecast {table.name}")[0].cpu_s for _ in range(3)))
+        times_s.append(min(desk.run(f"forecast {table.name}")[0].cpu_s for _ in range(RUNS)))
     start_s, few_s, many_s = times_s
     return Outcome(MANY_DATES, [(many_s - start_s) / (few_s - start_s)])
 
@@ -138,7 +148,7 @@ def measure_waits(base: Checkout, folder: Path) -> list[Outcome]:
         for name, time_s in others_s.items():
             times_s[name][size] = time_s
         if size in RATIOS_TO_BASE:
-            outcomes += compare_with_base(base, size, costs, folder)
+            outcomes += compare_with_base(base, size, folder)
     rows = [
         [name, *(f"{row[size]:.2f}" if size in row else "" for size in CLUSTERS)]
         for name, row in times_s.items()
