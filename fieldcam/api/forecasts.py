@@ -190,8 +190,8 @@ class Calipers:
     def unread(self) -> dict[str, tuple[str, ...]]:
         """The texts of each part of the file that was not understood, or the cells of a format."""
         texts: dict[str, tuple[str, ...]] = {}
-        for table in self._tables.values():
-            for part in table.summary.unread if table.summary else ():
+        for summary in filter(None, (table.summary for table in self._tables.values())):
+            for part in summary.unread:
                 texts[part.part] = tuple(dict.fromkeys((*texts.get(part.part, ()), *part.texts)))
         return texts
 

@@ -205,10 +205,9 @@ class StoredSeason(Season):
             if other.day <= day:
                 outcome = lists.get(other.day, UNTOUCHED).review.outcome
                 is_bare = outcome.leaves_bare(is_bare, bool(other.count))
+        has_fruit = bool(stored.members or stored.review.ambiguity)
         # A glance in passing may have caught a neighbor, and replaces nothing.
-        may_show_fruit = (
-            stored.members or stored.review.ambiguity
-        ) and not stored.review.is_partial
+        may_show_fruit = has_fruit and not stored.review.is_partial
         if stored.is_known or (is_bare and not may_show_fruit):
             return ScanState.BARE
         return ScanState.TODO

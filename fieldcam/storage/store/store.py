@@ -475,7 +475,9 @@ class Store(StoreReader):
 
         The season may be outdated by now, because a list counts only while its basis is current.
         """
-        for tag_id in season.clusters if tag_ids is None else tag_ids:
+        if tag_ids is None:
+            tag_ids = season.clusters
+        for tag_id in tag_ids:
             if is_canceled():
                 return
             lists = season.load_lists(tag_id)

@@ -395,7 +395,8 @@ class _Planner:
         earlier = set(_list_imports(season, file))
         for scan in (scan for visit in season.visits.values() for scan in visit.scans):
             for stated in scan.facts.select(events.CaliperEntry):
-                cell, number = _Cell.from_entry(stated.event), stated.event.number
+                cell = _Cell.from_entry(stated.event)
+                number = stated.event.number
                 is_gone = (scan.tag_id, scan.day, number) not in self._seen
                 if is_gone and stated.entry.id in earlier and not cell.is_blank:
                     cluster = season.cluster_of.get(scan.tag_id, scan.tag_id)

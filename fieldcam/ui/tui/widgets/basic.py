@@ -169,7 +169,8 @@ class Table(DataTable[Text], can_focus=False):
 
     def _to_text(self, cell: Cell, heading: str) -> Text:
         lines = []
-        for line in cell if isinstance(cell, list) else [cell]:
+        cell_lines = cell if isinstance(cell, list) else [cell]
+        for line in cell_lines:
             text, style = (line, "") if isinstance(line, str) else line
             lines.append(Text(text, resolve_style(style, self.app.theme_variables)))
         return Text("\n", justify="left" if heading.startswith("<") else "right").join(lines)
