@@ -26,8 +26,8 @@ MAX_12_BITS = 0xFFF
 def read_image(path: Path) -> ImageU8:
     """Read a PNG, JPEG, TIFF, PGM or PPM file as (H, W, 3) uint8 RGB.
 
-    Grayscale becomes three equal channels, and transparency is dropped. EXIF orientation is ignored
-    because the calibration refers to the sensor.
+    Grayscale becomes three equal channels, and transparency is dropped. A JPEG's or a PNG's EXIF
+    orientation is ignored, because the calibration refers to the sensor.
     """
     return _decode_pixels(read_image_file(path))
 

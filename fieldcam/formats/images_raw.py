@@ -35,6 +35,8 @@ _SUFFIXES = {
     b"P6": ".ppm",
 }
 """The suffix of a file by its first two bytes."""
+ORIENTATION, QUARTER_TURNS = 274, (5, 6, 7, 8)
+"""A TIFF tag, and its values that swap width and height. OpenCV cannot be told to ignore it."""
 _COPY_HINT = "Copy it again."
 _CONVERT_HINT = "Convert it to 8 bits, or to a 16-bit PNG or TIFF."
 
@@ -145,6 +147,8 @@ def _read_structure(content: bytes, suffix: str, name: str) -> tuple[tuple[int, 
             raise ImageReadError(f"{name} has signed or floating-point pixels.", _CONVERT_HINT)
         if bits > 8 and bits != 16:
             raise ImageReadError(f"{name} has {bits} bits per channel.", _CONVERT_HINT)
+        if tags.get(ORIENTATION, 1) in QUARTER_TURNS:
+            raise ImageReadError(f"{name} is marked as rotated.", "Use the camera's own file.")
         offsets = tags.get(Tiff.STRIPOFFSETS) or tags[Tiff.TILEOFFSETS]
         lengths = tags.get(Tiff.STRIPBYTECOUNTS) or tags[Tiff.TILEBYTECOUNTS]
         return size_px, 0, max(map(sum, zip(offsets, lengths, strict=True)))

@@ -89,7 +89,7 @@ def test_exif_orientation_is_not_applied(tmp_path: Path) -> None:
 
 def test_tiff_that_opencv_would_rotate_is_refused(tmp_path: Path) -> None:
     Image.fromarray(RGB).save(path := tmp_path / "turned.tif", tiffinfo={274: 6})
-    with pytest.raises(ImageReadError):
+    with pytest.raises(ImageReadError, match="is marked as rotated"):
         read_image(path)
 
 
