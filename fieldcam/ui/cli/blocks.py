@@ -9,10 +9,10 @@ from shlex import quote
 from typing import TYPE_CHECKING
 
 from fieldcam._util.command_line import Json, create_group
-from fieldcam._util.text import format_table
+from fieldcam._util.text import format_count, format_table
 from fieldcam.storage.store.folder import resolve_data_path
 from fieldcam.ui.cli.common import open_data
-from fieldcam.ui.cli.console import emit, emit_either
+from fieldcam.ui.cli.console import emit, emit_either, narrate
 from fieldcam.ui.cli.options import DataFolder, Name
 
 if TYPE_CHECKING:
@@ -92,10 +92,13 @@ def merge(block: str, into: str, /, *, data: DataFolder = None) -> None:
     from fieldcam.season.commands.teamwork import merge_blocks
 
     with _open(data) as store:
-        source = store.choose_season(block).block
-        target = store.choose_season(into).block
-        merge_blocks(store, source, target)
-    emit(f'"{source.label}" is now part of "{target.label}". {UNDO_HINT}')
+        source = store.choose_season(block)
+        target = store.choose_season(into)
+        merge_blocks(store, source.block, target.block)
+        if shared := source.clusters.keys() & target.clusters.keys():
+            clusters = format_count(len(shared), "cluster")
+            narrate(f"Both blocks have {clusters}. Joining their lists can take a minute.")
+    emit(f'"{source.block.label}" is now part of "{target.block.label}". {UNDO_HINT}')
 
 
 @app.command

@@ -303,3 +303,17 @@ def test_merge_keeps_the_details_that_only_one_crew_entered(tmp_path: Path, orde
         assert (block.orchard, block.variety, block.season) == ("Hollow", "Gala", 2026)
         teamwork.undo_block_change(store)
         assert store.load_catalog().blocks == before
+
+
+@pytest.mark.parametrize(("tag_id", "is_announced"), [(1, True), (2, False)])
+def test_merge_announces_the_wait_for_shared_clusters(
+    tmp_path: Path, capsys: Capture, tag_id: int, is_announced: bool
+) -> None:
+    data = "--data", tmp_path / "data"
+    for block, tag in ("North", 1), ("Nord", tag_id):
+        table = tmp_path / f"{block}.csv"
+        table.write_text(f"tag,fruit,2026-05-10,2026-05-14\n{tag},1,7.1,9.3\n")
+        assert run(capsys, *data, "import", table, "--block", block)[0] == 0
+    status, _, stderr = run(capsys, *data, "block", "merge", "Nord", "North")
+    assert status == 0
+    assert ("Both blocks have 1 cluster." in stderr) is is_announced
