@@ -217,6 +217,7 @@ def backup(folder: str, /, *, known_only: Switch = False, data: DataFolder = Non
         files = show_updates(back_up(store, Path(target)), "file")
         fingerprints = ", ".join(map(format_fingerprint, store.journal.list_devices()))
     narrate(f"Note these fingerprints, which a restore will ask about: {fingerprints}.")
-    emit(f"{target} holds all photos and records: {format_count(files, 'file')}, all verified.")
+    kept = f"photos and records: {format_count(files, 'file')}" if files else "records"
+    emit(f"{target} holds all {kept}, all verified.")
     if is_on_same_disk(data, target):
         emit(f"It may be on the same disk as {data} or in memory, so it is not a safe copy.")

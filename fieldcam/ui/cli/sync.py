@@ -306,7 +306,8 @@ def format_status(status: SyncStatus) -> Iterator[str]:
             "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
         )
         yield f"{remote.target.removesuffix(':')}{other}: {reached}"
-        yield f"  {remote.confirmed:,} confirmed, {remote.sent:,} sent, {remote.waiting:,} waiting"
+        sent = f"{remote.confirmed:,} confirmed, {remote.sent:,} sent"
+        yield f"  photos: {sent}, {remote.waiting:,} waiting"
         if remote.records_waiting:
             yield f"  {format_count(remote.records_waiting, 'record')} waiting"
         if remote.shares_disk:

@@ -130,3 +130,12 @@ def test_backup_does_not_follow_a_link_out_of_its_folder(tmp_path: Path, laptop:
 def test_backup_fails_if_a_restore_would_lack_an_entry(tmp_path: Path, laptop: Laptop) -> None:
     tamper(laptop.path, "UPDATE journal SET entry = replace(entry, 'accept', 'retake')")
     assert back_up(laptop, tmp_path / "copy") == ExitCode.STORAGE
+
+
+def test_backup_of_caliper_sizes_counts_no_files(tmp_path: Path, capsys: Capture) -> None:
+    laptop = Laptop(tmp_path / "one")
+    table = tmp_path / "sizes.csv"
+    table.write_text("cluster,fruit,2026-05-10,2026-05-14\n1,1,7.1,9.3\n")
+    assert main(["--data", str(laptop.path), "import", str(table), "--block", "A"]) == ExitCode.OK
+    assert back_up(laptop, tmp_path / "copy") == ExitCode.OK
+    assert "holds all records, all verified" in capsys.readouterr().out
