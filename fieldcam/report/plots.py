@@ -39,7 +39,7 @@ MIN_SCALE, MAX_SCALE = 0.6, 1.4
 """The smallest scale of a plot on a phone and the largest on a wide screen."""
 _NO_METADATA = dict.fromkeys(("Creator", "Date", "Format", "Type"))
 SIZE_IN = (5.4, 2.8)
-MIN_TICK_FRACTION = 0.1
+MIN_TICK_FRACTION = 0.12
 """The minimum distance between date labels, as a fraction of the axis."""
 _MIN_BINS, _MAX_BINS = 8, 40
 WIDE_IN, PANELS_ACROSS, MAX_LABEL_CHARS = 7.2, 3, 32
