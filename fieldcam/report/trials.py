@@ -91,7 +91,7 @@ class TrialSummary:
             )
             compared = [row for row in self.groups if row.difference]
             methods = [(row.group, [_describe_method(row)]) for row in compared]
-            lines += _merge_lines(methods)
+            lines += merge_lines(methods)
         return [*lines, *(f"{row.group.name}: {row.problem}" for row in self.groups if row.problem)]
 
     def list_reasons(self, with_options: bool = True) -> list[str]:
@@ -114,10 +114,10 @@ class TrialSummary:
         return self._merge(lambda k: (*(f"{made.text}." for made in k.assumptions), *k.notes))
 
     def _merge(self, get_lines: Callable[[ForecastSummary], Iterable[str]]) -> list[str]:
-        return _merge_lines([(group, get_lines(k)) for group, k in self.forecasts.items()])
+        return merge_lines([(group, get_lines(k)) for group, k in self.forecasts.items()])
 
 
-def _merge_lines(lines_of: Sequence[tuple[Group, Iterable[str]]]) -> list[str]:
+def merge_lines(lines_of: Sequence[tuple[Group, Iterable[str]]]) -> list[str]:
     """Return each distinct line once, after the names of its groups unless all of them have it."""
     names_of: dict[str, list[str]] = {}
     for group, lines in lines_of:

@@ -18,6 +18,7 @@ def store_table(
     """Store a table, or only its groups that `block` names, and print what was added."""
     from fieldcam.api.arguments import check_settings
     from fieldcam.formats.spreadsheets.calipers import check_roles, read_groups
+    from fieldcam.report.trials import merge_lines
     from fieldcam.storage.store.store import open_store
     from fieldcam.storage.store.tables import update_tables_at_once
     from fieldcam.workflows.importing.tables import import_table
@@ -37,7 +38,7 @@ def store_table(
     with open_store(data, DataKind.FIELD) as store:
         results = import_table(store, file, groups, block, common, replaces)
         update_tables_at_once(store)
-    for note in dict.fromkeys(note for table in groups.values() for note in table.notes):
+    for note in merge_lines([(group, table.notes) for group, table in groups.items()]):
         narrate(note)
     for location in (k for table in groups.values() for k in table.observed.table.impossible):
         narrate(f"Warning: {location}: no fruitlet has this size, so it counts as not measured.")

@@ -177,6 +177,17 @@ def test_as_of_gives_the_advice_of_that_evening(
     assert (old["to"], old["recommendation"]["code"]) == (DAYS[1], "thin_again")
 
 
+def test_import_names_the_treatment_that_a_note_is_about(
+    capsys: Capture, table: Path, data: Path
+) -> None:
+    unsized = "NAA", DAYS[-1]
+    rows = [k | {"diameter_mm": ""} if (k["treatment"], k["date"]) == unsized else k for k in ROWS]
+    code, _, err = run(capsys, "import", write_rows(table, rows), "--block", "T", "--data", data)
+    assert code == ExitCode.OK
+    assert f"NAA: These dates have no sizes and were skipped: {DAYS[-1]}." in err
+    assert "A bloom count or trunk size in the table is used for its tree." in err.splitlines()
+
+
 def test_import_adds_what_is_new_shows_changes_and_is_taken_back(
     capsys: Capture, table: Path, data: Path
 ) -> None:
