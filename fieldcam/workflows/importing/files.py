@@ -25,7 +25,8 @@ PHOTO_SUFFIXES = IMAGE_SUFFIXES | {".avif", ".dng", ".gif", ".heic", ".heif", ".
 ARCHIVE_SUFFIXES = frozenset({".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"})
 PHOTO_ADVICE = (
     "It is a photo. fieldcam needs a video of one loop around each cluster, or stereo pairs in"
-    " folders named left and right."
+    " folders named left and right, or named by day, tag and photo, as in"
+    " 2026-05-10/17_1_left.png."
 )
 ARCHIVE_ADVICE = "It is an archive. Unpack it, and import the folder."
 MAX_GAP_S = 5.0

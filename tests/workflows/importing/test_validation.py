@@ -69,6 +69,15 @@ def test_every_file_of_a_messy_folder_gets_one_outcome(phone: Phone, capsys: Cap
     assert phone.list_sizes() == {(FIRST, 8): TRUE_MM} and "family.mov" not in phone.read
 
 
+def test_misnamed_pair_is_told_the_right_names(tmp_path: Path, capsys: Capture) -> None:
+    day = tmp_path / "photos" / "2026-05-21"
+    day.mkdir(parents=True)
+    for name in ("8_left.png", "8_right.png"):
+        (day / name).write_bytes(b"x")
+    code, _, err = run(capsys, "import", day.parent, "--block", "N", "--data", tmp_path / "data")
+    assert code == ExitCode.BAD_INPUT and "2026-05-10/17_1_left.png" in err
+
+
 def test_wildcard_is_expanded(phone: Phone) -> None:
     phone.film("a.MOV", FIRST, Loop())
     phone.film("b.mp4", FIRST, Loop(9))
