@@ -227,7 +227,7 @@ class LiveWalk:
 
     def _prepare_questions(self) -> None:
         """Load the other blocks' tags, which takes seconds if their tables are outdated."""
-        self._call_reporting_storage_error(self._publish)
+        self._call_reporting_storage_error(self._publish_now)
         now = self._visit.now
         self._growth = GrowthWatch(now.season, self._store.identity.device)
         self._visit.other_blocks = OtherBlocks.load(self._store, now.season.block, now.day)
@@ -456,17 +456,25 @@ class LiveWalk:
         except Exception as error:
             self._notify(messages.TaskFailed(as_fieldcam_error(error)))
 
-    def _call_reporting_storage_error(self, task: Callable[[], None]) -> None:
+    def _call_reporting_storage_error(self, task: Callable[[], object]) -> None:
         """Run a task, reporting a FieldcamError as a storage failure instead of raising it."""
         try:
             task()
         except FieldcamError as error:
             self._notify(messages.StorageFailed(error))
 
-    def _publish(self) -> None:
+    def _publish_now(self) -> None:
+        """Send the state before any queued task, even if the camera reports something meanwhile."""
+        while not self._publish():
+            self._handle_capture_events()
+
+    def _publish(self) -> bool:
         """Send the current walk state, with camera and analysis status, to the listener.
 
         Also resubmit captures whose result is unreadable and, between scans, update the SQL tables.
+
+        Returns:
+            False if nothing was sent, because the camera's events have outdated the state.
         """
         state = self._visit.build_state()
         self._results.repair(state.unreadable)
@@ -476,7 +484,7 @@ class LiveWalk:
         self._update_date_question()
         with self._capture.lock_machine() as machine:
             if not self._capture.update(state.route, state.tag_id, state.fruitlets, awaited):
-                return  # The events that have outdated this state lead to another.
+                return False  # Those events lead to another state.
             is_scanning = machine.passing is not None or self._results.tags
             listed = machine.advice.apply(state.fruitlets)
             is_at_tree = machine.is_at_cluster
@@ -496,6 +504,7 @@ class LiveWalk:
         if state.season is not self._season_in_tables and not is_scanning:
             self._season_in_tables = state.season
             self._tables.update(state.season.block.id)
+        return True
 
     @property
     def _uncalibrated(self) -> str:

@@ -1,13 +1,20 @@
 """The live walk saves captures first, stores decisions as events and survives errors."""
 
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from pathlib import Path
 from time import monotonic
 
 import pytest
 from support.factories.results import encoded
 from support.requests import CONFIRM, RESTART, SHOOT, SKIP, WALK_ON, Request, do, on
-from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
+from support.walks.live import (
+    PATIENCE_S,
+    ScriptedCamera,
+    WalkHarness,
+    make_walk_result,
+    open_walk_harness,
+)
 
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import (
@@ -19,6 +26,7 @@ from fieldcam.errors import (
 )
 from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.foreign_tags import OtherBlocks
 from fieldcam.season.commands.navigation import go_to, step
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.season.commands.undo import undo_last
@@ -27,6 +35,7 @@ from fieldcam.types import Expectation, RawPair, ReasonCode, ScanState
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.worker.submission import AnalysisFailed, VerdictReady
+from fieldcam.workflows.walk.capture import CaptureLoop
 from fieldcam.workflows.walk.messages import (
     ApprovalRequested,
     CameraFailed,
@@ -63,6 +72,31 @@ def state_of(walk: WalkHarness, tag_id: int) -> ScanState:
 def test_a_walk_begins_at_the_first_cluster(walk: WalkHarness) -> None:
     state = walk.start()
     assert (state.tag_id, state.next_tag, state.shown) == (11, 12, None)
+
+
+def test_first_state_waits_for_no_question_if_the_camera_reports_meanwhile(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    published = []
+    outdated = [True]
+    update = CaptureLoop.update
+    load = OtherBlocks.load
+
+    def update_unless_outdated(*arguments):
+        if outdated:
+            return not outdated.pop()
+        published.append(update(*arguments))
+        return published[-1]
+
+    def load_slowly(*arguments):
+        was_published.set_result(any(published))
+        return load(*arguments)
+
+    was_published = Future()
+    monkeypatch.setattr(CaptureLoop, "update", update_unless_outdated)
+    monkeypatch.setattr(OtherBlocks, "load", load_slowly)
+    walk.start()
+    assert was_published.result(PATIENCE_S)
 
 
 class DarkOnceCamera(ScriptedCamera):
