@@ -57,11 +57,19 @@ class FullScreen(Screen[None]):
 
     def compose(self) -> ComposeResult:
         """Yield the hidden too-small warning, the top bar, the body and the footer."""
+        self._add_size_classes()
         yield PlainText(id="small")
         with Vertical(id="page"):
             yield TopBar()
             yield from self.body()
             yield KeyFooter()
+
+    def _add_size_classes(self) -> None:
+        """Apply the breakpoints now. Textual does so after a first layout, and must repeat that."""
+        axes = self.HORIZONTAL_BREAKPOINTS, self.VERTICAL_BREAKPOINTS
+        for breakpoints, length in zip(axes, self.app.size, strict=True):
+            reached = [name for least, name in breakpoints if least <= length]
+            self.add_class(reached[-1], update=False)
 
     @property
     def appearance(self) -> Appearance:

@@ -44,7 +44,7 @@ def resolve_style(style: str, colors: Mapping[str, str]) -> str:
 def titled(widget: Widget, title: str) -> Widget:
     """Give a widget a thin border with a title, and return it."""
     widget.border_title = title
-    return widget.add_class("panel")
+    return widget.add_class("panel", update=False)  # Mounting applies the styles.
 
 
 def set_titles(panel: Widget, title: str, subtitle: str = "") -> None:
