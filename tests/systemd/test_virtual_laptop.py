@@ -24,7 +24,8 @@ pytestmark = [pytest.mark.laptop, pytest.mark.timeout(4 * 3600)]
 POWER_CUTS = 5
 AS_FIELDCAM = "sudo -u fieldcam -H"
 SAVE_CAPTURES = f"env -C {CLONE}/tests /opt/fieldcam/bin/python -m torture.until_power_cut"
-APP_IS_OPEN = "What next"
+APP_IS_OPEN = "See whether to thin again"
+"""A plain row of the Start screen. OCR misreads a panel's title, and skips the highlighted row."""
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -56,7 +57,6 @@ def wait_for_app(laptop: VirtualLaptop, screenshot_name: str) -> None:
 def check_screen_and_key(disk: Path, name: str) -> None:
     with VirtualLaptop(disk) as laptop:
         wait_for_app(laptop, name)
-        laptop.wait_for_text("Size tagged clusters", FOLDER / f"{name}.png")
         laptop.press("w")
         laptop.wait_for_text("A block is one variety", FOLDER / f"{name}-after-key.png")
 
