@@ -96,8 +96,8 @@ def merge(block: str, into: str, /, *, data: DataFolder = None) -> None:
         target = store.choose_season(into)
         merge_blocks(store, source.block, target.block)
         if shared := source.clusters.keys() & target.clusters.keys():
-            clusters = format_count(len(shared), "cluster")
-            narrate(f"Both blocks have {clusters}. Joining their lists can take a minute.")
+            tags = format_count(len(shared), "tag")
+            narrate(f"The blocks share {tags}. Joining their lists can take a minute.")
     emit(f'"{source.block.label}" is now part of "{target.block.label}". {UNDO_HINT}')
 
 

@@ -316,4 +316,4 @@ def test_merge_announces_the_wait_for_shared_clusters(
         assert run(capsys, *data, "import", table, "--block", block)[0] == 0
     status, _, stderr = run(capsys, *data, "block", "merge", "Nord", "North")
     assert status == 0
-    assert ("Both blocks have 1 cluster." in stderr) is is_announced
+    assert ("The blocks share 1 tag." in stderr) is is_announced
