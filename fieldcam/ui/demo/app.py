@@ -29,7 +29,7 @@ from fieldcam.ui.terminal.appearance import Switch
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.basic import NoticeDialog
 from fieldcam.ui.tui.runner import run_app
-from fieldcam.ui.tui.screens.base import FullScreen
+from fieldcam.ui.tui.screens.base import FullScreen, list_mounted_screens
 from fieldcam.ui.tui.screens.check_screen import CHECK_GROUP
 from fieldcam.ui.tui.screens.sync_control import SyncEnded
 from fieldcam.ui.tui.screens.tasks import Task
@@ -241,7 +241,7 @@ class DemoApp(FieldcamApp):
         """Say on the current screen what is recorded, and what is only a sample."""
         screen = self.screen
         count = count_sample_clusters()
-        if screen not in self.mounted_screens or not isinstance(screen, FullScreen):
+        if screen not in list_mounted_screens(self) or not isinstance(screen, FullScreen):
             return
         self._captioned = screen
         text = BASIS.format(count=count)

@@ -20,7 +20,7 @@ from fieldcam.ui.terminal.sound import Sound
 from fieldcam.ui.tui.dialogs.questions import QuestionDialogs
 from fieldcam.ui.tui.dialogs.setup import SetupDialogs, apply_change
 from fieldcam.ui.tui.dialogs.walk import DatePrompts
-from fieldcam.ui.tui.screens.base import Page
+from fieldcam.ui.tui.screens.base import Page, list_mounted_screens
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.start_screen import StartScreen
@@ -340,7 +340,7 @@ class SeasonApp(WalkApp):
             self._questions.withdraw()
         self._waiting = question
         self.question_label = "" if question is None else format_question_label(question)
-        for screen in self.mounted_screens:
+        for screen in list_mounted_screens(self):
             screen.show_status()
             screen.refresh_bindings()
             if question is not None and not isinstance(screen, WalkScreen):  # That has the band.

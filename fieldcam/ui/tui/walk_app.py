@@ -16,7 +16,7 @@ from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.terminal.sound import Silence, Sound
 from fieldcam.ui.tui.dialogs.walk import Approvals
 from fieldcam.ui.tui.navigation_guard import NavigationGuard
-from fieldcam.ui.tui.screens.base import FullScreen, Page
+from fieldcam.ui.tui.screens.base import Page, list_mounted_screens
 from fieldcam.ui.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.ui.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.ui.tui.screens.device_screen import DeviceScreen
@@ -64,14 +64,6 @@ class WalkApp(BaseApp[None]):
 
     # The walk's events.
 
-    @property
-    def mounted_screens(self) -> list[FullScreen]:
-        """The open screens that have their widgets. During shutdown, any widget may be gone."""
-        if not self.is_running:
-            return []
-        screens = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
-        return [screen for screen in screens if screen.is_mounted and screen.children]
-
     def _post_walk_message(self, event: messages.Message) -> None:
         if not isinstance(event, messages.Previewed):
             self.call_later(self._handle_walk_message, event)
@@ -82,7 +74,7 @@ class WalkApp(BaseApp[None]):
     def _show_frame(self) -> None:
         frame = self._frame
         self._frame = None
-        if frame is not None and self.mounted_screens and isinstance(self.screen, WalkScreen):
+        if frame is not None and list_mounted_screens(self) and isinstance(self.screen, WalkScreen):
             self.screen.show_preview(frame)
 
     def _handle_walk_message(self, event: messages.Message) -> None:
@@ -100,7 +92,7 @@ class WalkApp(BaseApp[None]):
             self._approvals.ask(event, self.state)
             self.play(Tune.QUESTION, event.message)
         elif isinstance(event, messages.Measured):
-            for page in self.mounted_screens:
+            for page in list_mounted_screens(self):
                 if isinstance(page, CheckingPage):
                     page.show_measured(event)
         elif (notice := to_notice(event)) is not None:
@@ -116,7 +108,7 @@ class WalkApp(BaseApp[None]):
             self.sync.count_later()
         self.state = state
         self._approvals.withdraw(state)
-        for page in self.mounted_screens:
+        for page in list_mounted_screens(self):
             if isinstance(page, Page):
                 page.show(state)
         self._show_warnings()
@@ -125,7 +117,7 @@ class WalkApp(BaseApp[None]):
         """Play a notice's sound, and show it on all open screens."""
         if notice.tune is not None:
             self.play(notice.tune, notice.speech)
-        for screen in self.mounted_screens:
+        for screen in list_mounted_screens(self):
             if not notice.is_routine or isinstance(screen, WalkScreen):
                 screen.show_notice(notice)
 

@@ -4,6 +4,7 @@ import asyncio
 import errno
 import threading
 from collections.abc import Awaitable, Callable, Iterator
+from datetime import date
 from functools import partial
 from itertools import repeat
 from pathlib import Path
@@ -12,13 +13,16 @@ from unittest.mock import Mock
 
 import pytest
 from support.factories.states import AIM
+from support.growers import Grower, open_app
 from support.screens import SMALL, AppDriver, drive
 from support.sync import Laptop, Office, Ports, images
+from textual.widget import Widget
 from textual.widgets import Digits
 
 from fieldcam._util import system
 from fieldcam.storage.sync.push import PushProgress
 from fieldcam.storage.sync.state import read_trusted_offices
+from fieldcam.storage.sync.status import Unsynced
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.sync import PairingDialog
 from fieldcam.ui.tui.screens.sync_control import SyncEnded
@@ -315,3 +319,27 @@ def test_a_sync_blocks_no_key_and_ends_with_the_app(
 
     use(laptop, script)
     closed.wait()
+
+
+def test_a_count_may_end_while_the_start_screen_closes(laptop: Laptop) -> None:
+    is_closing = threading.Event()
+    late = Unsynced(7, 0)
+
+    class LastWidget(Widget):
+        async def on_unmount(self) -> None:
+            while len(self.screen.query("#blocks")):
+                await asyncio.sleep(0.01)
+            is_closing.set()
+            while app.sync.unsynced != late:
+                await asyncio.sleep(0.01)
+
+    async def run() -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await Grower(pilot).see("North")
+            await app.screen.mount(LastWidget(), before=0)
+            app.sync.count_unsynced = lambda _: is_closing.wait() and late
+            app.sync.count()
+
+    with open_app(laptop.path, date(2026, 5, 21)) as app:
+        asyncio.run(run())
+    assert app.sync.unsynced == late and not app.return_code

@@ -238,3 +238,11 @@ class RoutePage(Page):
     def action_undo(self) -> None:
         """Undo the last step."""
         self.send(undo_last)
+
+
+def list_mounted_screens(app: BaseApp[None]) -> list[FullScreen]:
+    """Return the open screens that have their widgets. During shutdown, any widget may be gone."""
+    if not app.is_running:
+        return []
+    screens = [screen for screen in app.screen_stack if isinstance(screen, FullScreen)]
+    return [screen for screen in screens if screen.is_mounted and screen.children]

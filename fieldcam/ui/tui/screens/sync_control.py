@@ -29,7 +29,7 @@ from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FolderDialog
 from fieldcam.ui.tui.dialogs.sync import Choice, PairingDialog, SyncDialog
-from fieldcam.ui.tui.screens.base import FullScreen
+from fieldcam.ui.tui.screens.base import FullScreen, list_mounted_screens
 from fieldcam.ui.tui.text import sync as text
 from fieldcam.ui.views.band import Tune
 from fieldcam.ui.views.notices import Notice
@@ -131,9 +131,8 @@ class SyncControl:
         self._app.is_sync_waiting = not self.is_running and (
             bool(self._unknown_offices) or (self._is_unread and self.report.bad)
         )
-        for screen in self._app.screen_stack:
-            if isinstance(screen, FullScreen):
-                screen.show_status()
+        for screen in list_mounted_screens(self._app):
+            screen.show_status()
 
     def _choose_label(self) -> str:
         if self.is_running:
