@@ -19,12 +19,11 @@ from export.simulator.capture import SHARP_MM
 from export.train import adapt
 from export.train.segmentation_trainer import Schedule
 from fieldcam.formats.images import write_png
-from fieldcam.season.commands.checks import open_list
+from fieldcam.season.commands.checks import open_list, store_list
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.export import list_accepted_captures, load_reviewed_capture
-from fieldcam.storage.journal.events import ListStored
 from fieldcam.storage.store.store import open_read_only, open_store
-from fieldcam.types.stored_lists import StoredRow
+from fieldcam.types import DetectionRef
 from fieldcam.ui.cli.main import main as fieldcam
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration
@@ -146,12 +145,13 @@ def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
         for tag_id in season.clusters:
             for day, listed in season.load_lists(tag_id).by_day.items():
                 visit = OpenVisit(store, season.visits[day].ids[0])
-                checked = open_list(visit, tag_id, day).reopen().scan.checked
-                assert listed.used
-                removed = msgspec.structs.replace(
-                    checked, removed=(StoredRow(pixels=checked.unlisted),)
-                )
-                store.append(ListStored(visit.id, tag_id, removed, "removed"))
+                edited = open_list(visit, tag_id, day)
+                (view,) = edited.scan.views
+                refs = (DetectionRef(view.id, each.id) for each in view.fruitlets)
+                for ref in [ref for ref in refs if ref not in listed.numbers]:
+                    edited = edited.include([ref])
+                    edited = edited.exclude(edited.listed.find(edited.listed.numbers[ref]))
+                store_list(visit, tag_id, edited, "neighbors removed")
     after = load()
     assert after != before and all(new >= old for old, new in zip(before, after, strict=True))
 
