@@ -342,6 +342,8 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
         last_day = max(day for day in lists if day <= forecast.end.days[-1])
         # Two visits may share a day, on which a cluster that was put off got its earlier scan.
         is_put_off = last_day in (min(lists), *forecast.start.days_of.get(tag_id, ()))
+        # That scan may be of a visit between the two that are compared.
+        is_put_off |= last_day == forecast.end.first and tag_id not in forecast.end.clusters
         if last_day < forecast.end.first or is_put_off:
             bearing += bool(lists[last_day].present)
             continue
@@ -351,13 +353,15 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
         bearing += 1
         scanned += 1
         not_seen += sum(row.presence == "not_seen" for row in lists[last_day].fruitlets)
+        # A list's rate is since the list before, but the forecast's may span several.
+        has_two_lists = sum(day <= last_day for day in lists) == 2
         rates = {row.fruitlet.fruitlet: row.rate_mm_per_day for row in forecast.by_tag[tag_id]}
         for row in lists[last_day].fruitlets:
             if row.presence not in PRESENT:
                 continue
             rate = rates[str(row.number)]
             rows.add(orchard, tag_id, identify(orchard, season, tag_id, last_day, row), rate)
-            if len(earlier) == 1 and rate is not None:
+            if has_two_lists and rate is not None:
                 problem = (
                     f"5: the forecast has another rate for number {row.number} of tag {tag_id}"
                 )
