@@ -25,7 +25,7 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.storage.store.tables import update_tables
 
 SAMPLES = Path(__file__).parents[2] / "samples/formats"
-FORMATS = 2, 3, 4
+FORMATS = 2, 3, 4, 5
 SECOND_DAY = date(2026, 5, 25)
 FRUITLETS = (
     "SELECT tag, date, number, state, round(diameter_mm, 3), round(rate_mm_per_day, 3), measured_by"
@@ -158,6 +158,17 @@ def test_an_old_size_or_match_outlasts_a_new_edit_and_its_undo(
         assert read_rows() == before | {removed: (None, None)}
         store.transact(undo.undo_last, visit)
         assert read_rows() == before
+
+
+@pytest.mark.integration
+def test_an_imported_trial_keeps_its_treatments_and_labels(tmp_path: Path) -> None:
+    sql = "SELECT treatment, replicate, cluster FROM fruitlets WHERE fruit = 'king' GROUP BY tag"
+    assert query(unpack(tmp_path, 5), sql) == [
+        ["Control", "A", "31"],
+        ["Control", "B", "32"],
+        ["NAA", "A", "33"],
+        ["NAA", "B", "34"],
+    ]
 
 
 def test_a_full_disk_during_the_upgrade_changes_nothing(
