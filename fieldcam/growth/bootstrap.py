@@ -169,6 +169,11 @@ def interval90(values: Floats, forecast: float) -> Interval:
     return min(low, forecast), max(high, forecast)
 
 
+def unite_intervals(interval: Interval, other: Interval | None) -> Interval:
+    """Widen an interval so that it contains another, if that is known."""
+    return interval if other is None else (min(interval[0], other[0]), max(interval[1], other[1]))
+
+
 def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters: int) -> Interval:
     """Widen an interval so that it allows for at least one cluster that differs from the sample.
 

@@ -10,11 +10,12 @@ variation between trees (`tree_variation`) and for the errors of a camera's list
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from datetime import date
 from enum import StrEnum
-from functools import cached_property
+from functools import cached_property, partial
 from statistics import median
 
 import numpy as np
@@ -23,7 +24,7 @@ from fieldcam.errors import InputError
 from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
 from fieldcam.growth.blanks import exclude_bare_trees, fill_blanks
-from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
+from fieldcam.growth.bootstrap import Interval, interval90, unite_intervals, widen_to_one_cluster
 from fieldcam.growth.counts import CountCheck
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
@@ -154,6 +155,8 @@ class Forecast:
     _sample: Sample
     _rules: tuple[Assumption, Assumption]
     _difference: Choice
+    _compute_if_bare: "Callable[[], Forecast] | None"
+    """None unless there are empty scans that nobody has explained."""
 
     @cached_property
     def counts(self) -> Counts:
@@ -348,14 +351,28 @@ class Forecast:
         interval = min(limits), max(limits)
         return widen_to_one_cluster(interval, estimate, full, self.judged_clusters)
 
+    @cached_property
+    def _if_bare(self) -> "Forecast | None":
+        """The forecast if the empty scans are of bare clusters, as they often are."""
+        if self._compute_if_bare is not None:
+            with suppress(InputError):
+                return self._compute_if_bare()
+        return None
+
+    @property
+    def has_interval(self) -> bool:
+        """Whether there is a fruit set, and more than one cluster behind it."""
+        return self.set_pct is not None and self.judged_clusters > 1
+
     @property
     def interval90_pct(self) -> Interval | None:
         """The 90% confidence interval of the block's fruit set; None with only one cluster."""
-        if self.set_pct is None or self.judged_clusters < 2:
+        if self.set_pct is None or not self.has_interval:
             return None
         answers = self._difference.plausible
         low, high = self._compute_interval(self._resampled[0], self.set_pct, 100.0, answers)
-        return min(low, 100.0), min(high, 100.0)
+        if_bare = None if self._if_bare is None else self._if_bare.interval90_pct
+        return unite_intervals((min(low, 100.0), min(high, 100.0)), if_bare)
 
     @property
     def fruit_per_tree(self) -> float | None:
@@ -370,8 +387,13 @@ class Forecast:
 
     @cached_property
     def crop(self) -> CropForecast | None:
-        """`fruit_per_tree` with the interval to show, which covers a difference in the counts."""
-        return self._forecast_crop(self._difference.plausible)
+        """`fruit_per_tree` with the interval to show, which covers open counts and empty scans."""
+        crop = self._forecast_crop(self._difference.plausible)
+        if_bare = None if self._if_bare is None else self._if_bare.crop
+        if crop is None or crop.interval90_fruit is None or if_bare is None:
+            return crop
+        interval = unite_intervals(crop.interval90_fruit, if_bare.interval90_fruit)
+        return replace(crop, interval90_fruit=interval)
 
     @cached_property
     def assumed_crop(self) -> CropForecast | None:
@@ -389,7 +411,7 @@ class Forecast:
     def _forecast_crop(self, answers: Iterable[Assumption]) -> CropForecast | None:
         if self.plan is None or (fruit := self.fruit_per_tree) is None:
             return None
-        if self.judged_clusters < 2:
+        if not self.has_interval:
             return CropForecast(self.plan, fruit, None)
         full = self.plan.bloom_clusters * self.initial / self.clusters
         resampled = self.plan.bloom_clusters * self._resampled[1]
@@ -449,6 +471,8 @@ def compute_forecast(
         [Assumption.DIFFERENCE_NONE, Assumption.DIFFERENCE_AVERAGE],
         abs(sample.count_check.unrepaired) if sample.count_check else 0,
     )
+    as_bare = assumptions.with_answers(Assumption.EMPTY_SCANS_BARE)
+    compute_if_bare = partial(compute_forecast, observed, start, end, plan, as_bare)
     all_choices = *choices, skipped, empty, bare, suspect, unseen, rule, odd_trees, difference
     return Forecast(
         block,
@@ -466,6 +490,7 @@ def compute_forecast(
         sample,
         (rule.chosen, unseen.chosen),
         difference,
+        compute_if_bare if empty.count and empty.alternatives else None,
     )
 
 

@@ -112,8 +112,6 @@ class CropEvidence:
     """None for a simulated season."""
     is_provisional: bool = False
     """Whether the sizes are from a file whose unread content could change the advice."""
-    shown_crop: CropForecast | None = None
-    """`crop` with the interval that the user sees, which may also cover other assumptions."""
     listed_crop: CropForecast | None = None
     """`crop` if a camera's lists were exact."""
     counts_due: int = 0
@@ -157,13 +155,16 @@ class Recommendation:
 
 
 def recommend(
-    estimate: Callable[[Assumptions], CropEvidence], assumptions: Assumptions
+    estimate: Callable[[Assumptions], CropEvidence],
+    assumptions: Assumptions,
+    shown_crop: CropForecast | None = None,
 ) -> Recommendation:
     """Recommend a thinning action, unless another plausible assumption changes whether to spray.
 
     Args:
         estimate: The function that computes the forecast under some assumptions.
         assumptions: The user's answers.
+        shown_crop: The crop load that the user sees, if its interval covers other assumptions too.
 
     Raises:
         InputError: If `estimate` raises it for the user's answers.
@@ -192,7 +193,7 @@ def recommend(
 
     best = decide(estimate(assumptions))
     has_advice = best.obstacle is None or best.is_heavy
-    incomputable = decide(replace(best.evidence, crop=None, shown_crop=None, set_pct=None))
+    incomputable = decide(replace(best.evidence, crop=None, set_pct=None))
     choices = {choice.chosen.question: choice for choice in best.evidence.choices}
     others = {
         other: decide_if(other) for choice in choices.values() for other in choice.alternatives
@@ -206,8 +207,12 @@ def recommend(
         decisive = ranked if is_decisive(decide_if(*together.values())) else []
     if not decisive:
         # The advice must agree with the interval beside it, which may be wider.
-        shown = replace(best.evidence, crop=best.evidence.shown_crop or best.evidence.crop)
-        return replace(decide(shown), alternatives=others)
+        shown = decide(replace(best.evidence, crop=shown_crop or best.evidence.crop))
+        if_bare = others.get(Assumption.EMPTY_SCANS_BARE)
+        can_settle = if_bare is not None and None in (best.obstacle, if_bare.obstacle)
+        if shown.obstacle is None or shown.is_heavy or not can_settle:
+            return replace(shown, alternatives=others)
+        decisive = [Assumption.EMPTY_SCANS_BARE]  # A look at those clusters is the quickest remedy.
     obstacle = ForecastWarning(WarningCode.OPEN_QUESTION)
     question = choices[decisive[0].question]
     return Recommendation(RecommendationCode.NONE, best.evidence, obstacle, question, others)

@@ -157,7 +157,7 @@ def compute_growth_report(
             with suppress(InputError):
                 trend.append(compute_forecast(filled, None, day, plan, same_baseline))
     return GrowthReport(
-        recommend(collect_evidence, assumptions),
+        recommend(collect_evidence, assumptions, forecast.crop),
         tuple(problems),
         forecast,
         tuple(forecast for forecast in trend if forecast.set_pct is not None),
@@ -194,7 +194,7 @@ def _forecast_with_odd_clusters(
 
 
 def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
-    between_trees = 0.0 if forecast.interval90_pct is None else forecast.tree_variance_fraction
+    between_trees = forecast.tree_variance_fraction if forecast.has_interval else 0.0
     check = forecast.count_check
     first, last = forecast.baseline.first, forecast.end.days[-1]
     days = [day for day in forecast.block.visits if first <= day <= last]
@@ -209,7 +209,6 @@ def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
         (*check_dates(days, today), *_check_sample(forecast)),
         forecast.choices,
         today=today,
-        shown_crop=forecast.crop,
         listed_crop=forecast.listed_crop,
         counts_due=0 if check is None else max(CLUSTERS_TO_COUNT - check.clusters, 0),
     )

@@ -415,6 +415,56 @@ def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
     assert advise(make_clusters(40), plan, CALIPERS, Assumption.ODD_TREES_MEDIAN) is ON_TARGET
 
 
+def report_with_empty_scans(empty: int, target: float, *answers: Assumption) -> GrowthReport:
+    """Report on 60 clusters that set one fruit each, apart from some whose later scan is empty."""
+    stripped = range(60 - empty, 60)
+    fruitlets = make_clusters(60 - empty) + [made_fruitlet(k, "king", {0: 8.0}) for k in stripped]
+    block = counted_as_listed(on_own_trees(made_block(fruitlets, CAMERA)))
+    block = replace(block, empty_scans=frozenset((tag, on(4)) for tag in stripped))
+    assumptions = NO_ASSUMPTIONS.with_answers(*answers)
+    plan = CropPlan(100, target)
+    return compute_growth_report(block, plan=plan, sprays=[], assumptions=assumptions)
+
+
+@pytest.mark.parametrize(("target", "outcome"), [(30, THIN), (75, Question.EMPTY_SCANS)])
+def test_the_intervals_allow_that_empty_scans_are_bare(target: int, outcome: Outcome) -> None:
+    report = report_with_empty_scans(20, target)
+    failed = report_with_empty_scans(20, target, Assumption.EMPTY_SCANS_FAILED)
+    bare = report_with_empty_scans(20, target, Assumption.EMPTY_SCANS_BARE)
+    assert get_outcome(report.recommendation) is outcome
+    assert (report.crop.fruit, bare.crop.fruit) == pytest.approx((100, 100 * 40 / 60))
+    assert failed.crop.interval90_fruit[0] > bare.crop.fruit
+    assert report.crop.interval90_fruit == (
+        bare.crop.interval90_fruit[0],
+        failed.crop.interval90_fruit[1],
+    )
+    assert report.trend[-1].interval90_pct == (
+        bare.forecast.interval90_pct[0],
+        failed.forecast.interval90_pct[1],
+    )
+
+
+@pytest.mark.parametrize(("empty", "outcome"), [(2, ON_TARGET), (27, Question.EMPTY_SCANS)])
+def test_a_crop_is_on_target_only_if_few_clusters_may_be_bare(empty: int, outcome: Outcome) -> None:
+    assert get_outcome(report_with_empty_scans(empty, 100).recommendation) is outcome
+
+
+@pytest.mark.parametrize(
+    ("if_bare", "outcome"), [((50, 90), Question.EMPTY_SCANS), ((50, 140), Code.WIDE_INTERVAL)]
+)
+def test_a_wide_interval_asks_about_empty_scans_that_could_settle_it(
+    if_bare: tuple[int, int], outcome: Outcome
+) -> None:
+    choice = Choice(Assumption.EMPTY_SCANS_FAILED, (Assumption.EMPTY_SCANS_BARE,), 8)
+
+    def estimate(assumptions: Assumptions) -> CropEvidence:
+        if Assumption.EMPTY_SCANS_BARE in assumptions.answers:
+            return make_evidence(*if_bare)
+        return replace(make_evidence(60, 150), choices=(choice,))
+
+    assert get_outcome(recommend(estimate, NO_ASSUMPTIONS)) is outcome
+
+
 @pytest.mark.parametrize(("day", "rescans"), [(6, 8), (7, 8), (7, 1), (12, 8)])
 def test_ambiguous_rescans_do_not_release_the_advice(day: int, rescans: int) -> None:
     """Eight of 40 clusters may be bare. If they are, the block is on target."""

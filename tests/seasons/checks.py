@@ -27,6 +27,7 @@ import pytest
 from support.walks.stored import select
 
 from fieldcam.errors import InputError
+from fieldcam.growth.assumptions import Assumption
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.report import GrowthReport
 from fieldcam.season.commands.visit import VisitReader
@@ -291,6 +292,9 @@ def _check_report(orchard: Orchard, report: GrowthReport) -> None:
     advice = report.recommendation.code
     problem = f"4: {advice} for {report.crop.fruit} ({low} to {high}) of {orchard.target}"
     assert low <= round(report.crop.fruit, 6) <= high, problem
+    if_bare = report.recommendation.alternatives.get(Assumption.EMPTY_SCANS_BARE)
+    if if_bare and (crop := if_bare.evidence.crop) and crop.interval90_fruit:
+        assert low <= round(crop.fruit, 6), f"{problem}, but {crop.fruit} if empty scans are bare"
     if advice in ("thin_again", "hand_thin"):
         assert low > orchard.target, problem
     elif advice == "do_not_thin":
