@@ -4,9 +4,9 @@
 VENV := .venv
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip --disable-pip-version-check
-SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info[:2] < (3, 15))
-PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3.14 python3; do \
-	$$p -c '$(SUPPORTED)' >/dev/null 2>&1 && { echo $$p; break; }; done)
+PYTHON_VERSION := $(shell cat .python-version)
+PYTHON ?= python$(PYTHON_VERSION)
+IS_SUPPORTED := import platform, sys; sys.exit(not platform.python_version().startswith("$(PYTHON_VERSION)."))
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
 WORKERS ?= $(shell nproc)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
@@ -100,30 +100,37 @@ docs: $(VENV)/.docs-ready ## Build the documentation in build/docs
 	$(BIN)/mkdocs build
 
 # An interrupted setup leaves no marker file, so it is repeated.
-$(VENV)/.created:
-	@test -n "$(PYTHON)" || { echo "fieldcam needs Python 3.11 to 3.14, and none of them is on the PATH (set PYTHON=/path/to/python3)." >&2; exit 2; }
-	@$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || { echo "$(PYTHON) cannot create a virtual environment: install the package python3-venv (on Debian and Ubuntu: sudo apt install python3-venv)." >&2; exit 2; }
-	@echo "Setting up $(VENV) with $$($(PYTHON) --version); this takes a minute or two the first time." >&2
-	$(PYTHON) -m venv --clear $(VENV)
+$(VENV)/.created: .python-version
+	@echo "Setting up $(VENV) with Python $(PYTHON_VERSION); this takes a minute or two the first time." >&2
+	@if $(PYTHON) -c 'import ensurepip; $(IS_SUPPORTED)' 2>/dev/null; then \
+		$(PYTHON) -m venv --clear $(VENV); \
+	else \
+		$(MAKE) --no-print-directory build/uv/bin/uv && build/uv/bin/uv venv --clear --seed $(VENV); \
+	fi || { echo "Cannot set up Python $(PYTHON_VERSION). Install it with its venv module, or name it with PYTHON=/path/to/python." >&2; exit 2; }
 	touch $@
 
-$(VENV)/.demo-ready: pyproject.toml constraints.txt | $(VENV)/.created
+# uv downloads the Python of .python-version on a computer that has only another one.
+build/uv/bin/uv:
+	python3 -m venv --clear build/uv
+	build/uv/bin/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt uv
+
+$(VENV)/.demo-ready: pyproject.toml constraints.txt $(VENV)/.created
 	$(INSTALL) .
 	touch $@
 
-$(VENV)/.render-ready: pyproject.toml constraints.txt | $(VENV)/.created
+$(VENV)/.render-ready: pyproject.toml constraints.txt $(VENV)/.created
 	$(INSTALL) '.[render]'
 	touch $@ $(VENV)/.demo-ready
 
-$(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
+$(VENV)/.test-ready: pyproject.toml constraints.txt $(VENV)/.created
 	$(INSTALL) '.[cluster,mirror,s3,test]'
 	touch $@ $(VENV)/.render-ready $(VENV)/.demo-ready
 
-$(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
+$(VENV)/.docs-ready: pyproject.toml constraints.txt $(VENV)/.created
 	$(INSTALL) '.[docs]'
 	touch $@
 
-$(VENV)/.export-ready: pyproject.toml constraints.txt | $(VENV)/.created
+$(VENV)/.export-ready: pyproject.toml constraints.txt $(VENV)/.created
 	@echo "Installing the export extra, which includes PyTorch (about 5 GB)." >&2
 	$(INSTALL) '.[cluster,mirror,s3,test,export]'
 	touch $@ $(VENV)/.render-ready $(VENV)/.test-ready $(VENV)/.demo-ready

@@ -44,7 +44,7 @@ def write_clip(path: Path, filmed: PhoneLoop, started_at: datetime) -> None:
         container.metadata["creation_time"] = started_at.isoformat()
         options = {"crf": str(CRF), "preset": "superfast", "threads": "1"}
         stream = container.add_stream("libx264", FRAMES_PER_S, options)
-        stream.width, stream.height = FRAME_PX
+        stream.cctx.width, stream.cctx.height = FRAME_PX
         for time_s in TIMES_S:
             container.mux(stream.encode(av.VideoFrame.from_ndarray(filmed.render(time_s))))
         container.mux(stream.encode())

@@ -82,7 +82,7 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
         if not math.isnan(value):
             yield f"| {name} | {value:.{digits}f} | {low:.{digits}f} to {high:.{digits}f} |"
     yield f"| wrongly_fallen | {totals.get('wrongly_fallen', 0):.0f} | |"
-    yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:]))} | |"
+    yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:], strict=False))} | |"
     trials = rate_other_clusters(clusters)
     yield f"| other_cluster_rated | {sum(trials)} of {len(trials)} | |\n"
     yield from (f"- {key}: {count:.0f}" for key, count in totals.items() if ": " in key)

@@ -48,7 +48,7 @@ def apply_wind(scene: Scene, wind: Oscillation | None, time_s: float) -> Scene:
     if wind is None:
         return scene
     sway, turn, swing, twist, *flutters = wind.at(time_s).reshape(-1, 3)
-    meshes = list(map(_flutter, scene.meshes, flutters))
+    meshes = list(map(_flutter, scene.meshes, flutters, strict=False))
 
     card = next(index for index, mesh in enumerate(meshes) if mesh.part is MeshPart.TAG)
     twisting = make_rotation(TWIST_DEG * twist * (0.3, 1, 0.3))

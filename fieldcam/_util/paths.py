@@ -69,8 +69,8 @@ def find_existing_ancestor(path: Path) -> Path:
     """Return a path if it exists, or else its nearest ancestor that does.
 
     Raises:
-        OSError: If the path cannot be looked up, as with a loop of links or too long a name. From
-            Python 3.14 on, `Path.exists` hides those errors.
+        OSError: If the path cannot be looked up, as with a loop of links or too long a name.
+            `Path.exists` hides those errors.
     """
     try:
         path.stat()

@@ -41,8 +41,6 @@ PYTHON = (sys.executable, "-P")
 MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
 _LENGTH = struct.Struct(">I")
-_PICKLE_PROTOCOL = 5
-"""The default before Python 3.14 copies an array once more on each side."""
 _SAMPLES = 5
 """The minimum number of checks for CPU starvation before a request times out."""
 _MAX_SAMPLE_S = 2.0
@@ -233,7 +231,7 @@ class Subprocess:
         self.close()
 
     def _send(self, message: object) -> None:
-        data = pickle.dumps(message, _PICKLE_PROTOCOL)
+        data = pickle.dumps(message)
 
         def write() -> None:
             with suppress(OSError, ValueError):  # The reader reports that the process is gone.
@@ -449,7 +447,7 @@ def _call_function(request: tuple[Callable[..., object], tuple[object, ...]]) ->
     """Call a function with its arguments, and return the pickled (result, exception) pair."""
     function, arguments = request
     try:
-        return pickle.dumps((function(*arguments), None), _PICKLE_PROTOCOL)
+        return pickle.dumps((function(*arguments), None))
     except Exception as error:  # The parent raises it again.
         error.add_note(f"In the subprocess:\n{traceback.format_exc()}")
         return pickle.dumps((None, explain_import_error(error) or error))

@@ -97,7 +97,7 @@ class VideoReader:
         """The time and the image of the last preview."""
         self._next = next(self._frames, None)
         if self._next is None:
-            codec = self._stream.codec_context
+            codec = self._stream.cctx
             raise VideoError(
                 f"{path.name} has no frame that can be read{f' as {codec.name}' if codec else ''}.",
                 "Copy it again, or convert it to H.264.",
@@ -191,22 +191,24 @@ class VideoReader:
         origin_s = None
         last_s = 0.0
         for pixels in self._decode():
-            if pixels.pts is None or pixels.width * pixels.height > MAX_PIXELS:
+            time_s = pixels.time
+            if time_s is None or pixels.width * pixels.height > MAX_PIXELS:
                 continue
             if origin_s is None:
-                origin_s = pixels.time
-            if pixels.time - origin_s < last_s - MAX_REORDERING_S:
-                origin_s = pixels.time - last_s - 1 / PREVIEWS_PER_S
-            last_s = round(pixels.time - origin_s, 6)
+                origin_s = time_s
+            if time_s - origin_s < last_s - MAX_REORDERING_S:
+                origin_s = time_s - last_s - 1 / PREVIEWS_PER_S
+            last_s = round(time_s - origin_s, 6)
             yield _Frame(last_s, pixels)
 
     def _decode(self) -> Iterator[av.VideoFrame]:
         """Yield the frames that can be decoded. Of a spatial video, those are one camera's."""
         stream = self._stream
-        if not stream.codec_context:  # FFmpeg has no decoder for it.
+        codec: av.VideoCodecContext | None = stream.cctx
+        if not codec:  # FFmpeg has no decoder for it.
             return
-        stream.thread_type = "AUTO"
-        stream.thread_count = min(DECODER_THREADS, count_usable_cores())
+        codec.thread_type = "AUTO"
+        codec.thread_count = min(DECODER_THREADS, count_usable_cores())
         try:
             packets = self._container.demux(stream)
             if self._sample_s:
@@ -272,9 +274,7 @@ def _thin_packets(packets: Iterable[_Packet], apart_s: float) -> Iterator[_Packe
 def _open_stream(path: Path) -> tuple[av.container.InputContainer, av.VideoStream]:
     """Open a file and return it with its first video, or raise VideoError."""
     try:
-        container = av.open(
-            f"file:{path.absolute()}", options=FFMPEG_OPTIONS, metadata_errors="replace"
-        )
+        container = av.open(f"file:{path.absolute()}", options=FFMPEG_OPTIONS)
     except av.FFmpegError as error:
         if not isinstance(error, OSError) and _is_mp4(path):
             raise VideoError(

@@ -59,5 +59,5 @@ def _has_moved_boundary(luma: npt.NDArray[np.float32]) -> bool:
     return _exceeds(steps[:, column].min(), max(beside.mean(), steps[1, 0]))
 
 
-def _exceeds(difference: float, other: float) -> bool:
+def _exceeds(difference: np.floating, other: np.floating) -> bool:
     return bool(difference > MIN_RATIO * other + NOISE_LEVEL)

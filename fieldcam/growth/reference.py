@@ -89,7 +89,7 @@ def list_plausible_rules(rates: Floats) -> list[Assumption]:
     top20 = Assumption.REFERENCE_TOP20
     growing = Assumption.REFERENCE_GROWING
     fastest = np.sort(rates)[-REFERENCE_COUNT:]
-    cutoff = compute_cutoffs(fastest.mean())
+    cutoff = compute_cutoffs(float(fastest.mean()))
     if cutoff <= 0:
         return [top20]
     near, above = np.histogram(rates, cutoff * np.array([0.75, 1.25, 1.75]))[0]

@@ -75,7 +75,7 @@ def _compute_concentration(units: Floats, trees: Sequence[str | None]) -> float:
 
     It is 1/5 - 1/70 for five trees of 14 equal clusters, and 0 if each cluster has its own tree.
     """
-    weights = units / max(units.sum(), 1)
+    weights = units / max(float(units.sum()), 1)
     by_tree: dict[str | None, float] = dict.fromkeys(trees, 0.0)
     for tree, weight in zip(trees, weights, strict=True):
         by_tree[tree] += weight

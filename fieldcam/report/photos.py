@@ -92,7 +92,7 @@ class Crop:
         scale = side_px / min(size)
         return cls(x + 0.5 - scale * size[0] / 2, y + 0.5 - scale * size[1] / 2, scale)
 
-    def to_picture(self, point_px: Point) -> Point:
+    def to_picture(self, point_px: Point | Floats) -> Point:
         """Convert image coordinates to picture coordinates."""
         x, y = point_px
         return (x + 0.5 - self.x0) / self.scale, (y + 0.5 - self.y0) / self.scale

@@ -105,4 +105,4 @@ def _measure_similarity(one: F64, other: F64, noise: F64) -> F64:
     scales = np.outer(lengths[: len(one)], lengths[len(one) :])
     cosines = np.full(scales.shape, NEUTRAL_COSINE)
     np.divide(products[: len(one), len(one) :], scales, out=cosines, where=scales > 0)
-    return cosines - NEUTRAL_COSINE
+    return np.asarray(cosines - NEUTRAL_COSINE)

@@ -5,7 +5,7 @@ This module does not load SciPy, so the app can import it at startup.
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
@@ -56,7 +56,7 @@ A frame that is torn by 3 or 4 px changes a size by about 7%, which its sd does 
 """
 
 
-class SizeEstimate(Protocol):
+class SizeEstimate(Hashable, Protocol):
     """A fruitlet's size in one view."""
 
     @property

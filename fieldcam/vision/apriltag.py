@@ -1,6 +1,6 @@
 """The AprilTag C library, through whichever of its two Python bindings is installed.
 
-pyproject.toml chooses `pupil-apriltags` where it has a wheel, and `pyapriltags` elsewhere.
+`pyapriltags` is always there. `pupil-apriltags` must be compiled, and so is the extra `pupil`.
 """
 
 import threading

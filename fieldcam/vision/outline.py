@@ -97,7 +97,7 @@ def remove_specks(logits: FloatMap) -> Floats:
     count, labels = cv2.connectedComponents((values > 0).astype(np.uint8), connectivity=4)
     if count <= 2:
         return values
-    areas = np.bincount(labels.ravel(), minlength=count)
+    areas = np.bincount(np.asarray(labels, np.int32).ravel(), minlength=count)
     specks = np.flatnonzero(areas < MIN_COMPONENT_FRACTION * areas[1:].sum())
     return np.where(np.isin(labels, specks) & (labels > 0), -np.abs(values), values)
 

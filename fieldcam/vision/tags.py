@@ -175,7 +175,8 @@ def refit_corners(gray: ImageU8, tag: TagPose) -> Floats | None:
         lines_px = cv2.perspectiveTransform(
             edges[:, None] + across[:, None] * normals[:, None], to_image
         )
-        patch, origin = _crop_around(gray, corners_px, np.ptp(corners_px, axis=0).max() / CELLS)
+        cell_px = float(np.ptp(corners_px, axis=0).max() / CELLS)
+        patch, origin = _crop_around(gray, corners_px, cell_px)
         profiles = _sample(patch, lines_px - origin)
         contrasts = profiles[:, -9:].mean(axis=1) - profiles[:, :9].mean(axis=1)
         is_edge = contrasts > MIN_EDGE_CONTRAST * np.percentile(contrasts, 75)
@@ -257,7 +258,7 @@ def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
     lifted = np.asarray(cv2.LUT(gray, COMMON_SHADOW_CURVE), np.uint8)
     for coarse in (*_detect_clear(gray, decimation), *_detect_clear(lifted, decimation)):
         if _is_new(coarse, found):
-            side_px = np.ptp(coarse.corners, axis=0).max()
+            side_px = float(np.ptp(coarse.corners, axis=0).max())
             around = Region.around(coarse.corners.tolist(), side_px / 2)
             found += [
                 detection for detection in _search_region(gray, around) if _is_new(detection, found)

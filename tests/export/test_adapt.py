@@ -184,6 +184,6 @@ def test_the_detector_learns_and_the_mask_branch_stays(data: Path, tmp_path: Pat
     adapted, about = adapt.fit_detector(start, photos[:1], schedule, backbone, tmp_path)
     for part, is_same in (("masks", True), ("detector", False)):
         before, after = (getattr(each, part).parameters() for each in (model, adapted))
-        assert all(map(torch.equal, before, after)) == is_same
+        assert all(map(torch.equal, before, after, strict=True)) == is_same
     assert len(about["seen"]["detector"]) > len(metadata["seen"]["detector"])
     assert len((tmp_path / "detector.jsonl").read_text().splitlines()) == 3

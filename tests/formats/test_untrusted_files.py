@@ -70,7 +70,7 @@ def test_deeply_nested_file_is_refused(
     tmp_path: Path, name: str, content: str, read: Callable[[Path], object]
 ) -> None:
     (tmp_path / name).write_text(content)
-    with pytest.raises(FieldcamError, match=f"{name}.*(recursion|too large)"):
+    with pytest.raises(FieldcamError, match=f"{name}.*(Stack overflow|too large)"):
         read(tmp_path)
 
 

@@ -55,8 +55,8 @@ def test_phones_frames_are_turned_upright(tmp_path: Path, quarter_turns: int) ->
 def test_pixels_that_are_not_square_are_made_so(tmp_path: Path) -> None:
     with av.open(tmp_path / "a.mp4", "w") as container:
         stream = container.add_stream("libx264", 30)
-        stream.width, stream.height = 144, 108
-        stream.codec_context.sample_aspect_ratio = Fraction(4, 3)
+        stream.cctx.width, stream.cctx.height = 144, 108
+        stream.cctx.sample_aspect_ratio = Fraction(4, 3)
         frame = av.VideoFrame.from_ndarray(np.zeros((108, 144, 3), np.uint8))
         frame.pts = 0
         container.mux([*stream.encode(frame), *stream.encode()])
@@ -78,8 +78,8 @@ def test_hdr_gets_the_usual_gray_and_white(
     with av.open(tmp_path / "a.mov", "w") as container:
         options = {"x265-params": f"log-level=none:bframes=0:transfer={transfer}:colorprim=9"}
         stream = container.add_stream("libx265", 30, options)
-        stream.width = stream.height = 128
-        stream.pix_fmt = "yuv420p10le"
+        stream.cctx.width = stream.cctx.height = 128
+        stream.cctx.pix_fmt = "yuv420p10le"
         frame = av.VideoFrame.from_ndarray(np.tile(levels[:, None, None], (1, 128, 3)))
         frame.pts = 0
         container.mux([*stream.encode(frame), *stream.encode()])
@@ -160,13 +160,23 @@ def test_apples_date_is_read_from_the_file(tmp_path: Path) -> None:
     assert isinstance(recorded_at, datetime) and recorded_at.date() == date(2026, 5, 22)
 
 
+def test_a_title_that_is_not_utf8_does_not_hide_the_date(tmp_path: Path) -> None:
+    metadata = {"title": "Sud-Hang", APPLE_DATE: "2026-05-22T10:14:03+1200"}
+    options = {"movflags": "use_metadata_tags"}
+    clip = encode(tmp_path / "a.mov", [CHART], metadata=metadata, options=options)
+    content = clip.read_bytes()
+    assert b"Sud-Hang" in content
+    clip.write_bytes(content.replace(b"Sud-Hang", "Süd-Hang".encode("latin-1")))
+    assert VideoReader(clip, is_phone=True).info.recorded_at.date() == date(2026, 5, 22)
+
+
 @pytest.mark.parametrize("key_every", [4, 1000])
 def test_samples_cover_the_whole_video_however_rare_its_key_frames(
     tmp_path: Path, key_every: int
 ) -> None:
     with av.open(tmp_path / "a.mp4", "w") as container:
         stream = container.add_stream("libx264", 8, {"g": str(key_every), "sc_threshold": "0"})
-        stream.width = stream.height = 64
+        stream.cctx.width = stream.cctx.height = 64
         for index in range(80):
             frame = av.VideoFrame.from_ndarray(np.full((64, 64, 3), 3 * index, np.uint8))
             frame.pts = index
@@ -181,8 +191,8 @@ def test_cover_picture_is_not_taken_for_the_video(tmp_path: Path) -> None:
     with av.open(encode(tmp_path / "plain.mp4", [CHART] * 3)) as plain, av.open(path, "w") as out:
         video = out.add_stream_from_template(plain.streams.video[0])
         cover = out.add_stream("mjpeg")
-        cover.width = cover.height = 16
-        cover.pix_fmt = "yuvj420p"
+        cover.cctx.width = cover.cctx.height = 16
+        cover.cctx.pix_fmt = "yuvj420p"
         cover.disposition = Disposition.attached_pic
         out.mux(cover.encode(av.VideoFrame(16, 16, "yuvj420p")))
         for packet in filter(lambda each: each.size, plain.demux()):

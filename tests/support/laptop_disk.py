@@ -1,4 +1,4 @@
-"""A small Debian 12 disk on which fieldcam is installed with the commands of the kiosk guide.
+"""A small Debian 14 disk on which fieldcam is installed with the commands of the kiosk guide.
 
 The commands run in a chroot, because emulation would take an hour for them. The root folder is kept
 in `build/laptop`, or in FIELDCAM_LAPTOP_FOLDER, so that the next run only updates fieldcam.
@@ -77,7 +77,7 @@ def build_disk() -> None:
 def _install_debian() -> None:
     shutil.rmtree(ROOT, ignore_errors=True)
     ROOT.mkdir(parents=True)
-    _run("debootstrap", f"--include={SYSTEM_PACKAGES}", "bookworm", ROOT)
+    _run("debootstrap", f"--include={SYSTEM_PACKAGES}", "forky", ROOT)
     settings = {
         "etc/fstab": "/dev/vda / ext4 errors=remount-ro 0 1\n",
         "etc/hostname": "laptop\n",

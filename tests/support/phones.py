@@ -88,10 +88,10 @@ def encode(
         container.metadata.update(metadata or {})
         stream = container.add_stream(codec, FRAMES_PER_S, quality[codec])
         assert isinstance(stream, av.VideoStream)
-        stream.pix_fmt = pixel_format
+        stream.cctx.pix_fmt = pixel_format
         for index, frame in enumerate(frames):
             if index == 0:
-                stream.height, stream.width = frame.shape[:2]
+                stream.cctx.height, stream.cctx.width = frame.shape[:2]
             pixels = av.VideoFrame.from_ndarray(np.ascontiguousarray(frame), "bgr24")
             pixels.pts = index
             pixels.time_base = Fraction(1, FRAMES_PER_S)

@@ -13,7 +13,8 @@ from tempfile import TemporaryDirectory
 
 ROOT = Path(__file__).resolve().parents[2]
 FOLDER = Path(os.environ.get("FIELDCAM_WINE_FOLDER", ROOT / "build/wine"))
-DEBIAN, PYTHON = FOLDER / "debian", FOLDER / "python"
+PYTHON_VERSION = (ROOT / ".python-version").read_text().strip()
+DEBIAN, PYTHON = FOLDER / "debian", FOLDER / f"python{PYTHON_VERSION}"
 PINS = PYTHON / "constraints.txt"
 """The versions with which the packages were last installed."""
 TOOLS = ("debootstrap", "micromamba", "unshare", "chroot")
@@ -56,12 +57,12 @@ def set_up() -> None:
         (FOLDER / "debian-ready").touch()
     if not (PYTHON / "python.exe").exists():
         create = ["micromamba", "create", "--yes", "--platform", "win-64", "-c", "conda-forge"]
-        _run(*create, "--prefix", PYTHON, "python=3.12")
+        _run(*create, "--prefix", PYTHON, f"python={PYTHON_VERSION}")
     pip, packages = [sys.executable, "-m", "pip", "--quiet"], PYTHON / "Lib/site-packages"
     with TemporaryDirectory() as folder:
         _run(*pip, "wheel", "--no-deps", "--wheel-dir", folder, ROOT)
         install = [*pip, "install", "--upgrade", "--no-compile", "--target", packages]
-        install += ["--platform=win_amd64", "--python-version=3.12", "--only-binary=:all:"]
+        install += ["--platform=win_amd64", "--only-binary=:all:"]
         install += ["--constraint", ROOT / "constraints.txt", *Path(folder).glob("*.whl")]
         is_current = PINS.exists() and PINS.read_bytes() == (ROOT / "constraints.txt").read_bytes()
         _run(*install, *(["--no-deps"] if is_current else PACKAGES))

@@ -101,7 +101,7 @@ def test_enough_rates_are_right_and_few_are_wrong(
     assert figures["right_rate_pct"][0] >= right_pct
     assert figures["wrong_rate_pct"][0] <= wrong_pct
     assert figures["unlike_last_visit_pct"][0] <= 7
-    assert sum(map(takes_stray, loops, loops[1:])) <= 1
+    assert sum(map(takes_stray, loops, loops[1:], strict=False)) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
 
 

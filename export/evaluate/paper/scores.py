@@ -49,7 +49,7 @@ class AssociationScore:
         return reportable_pct(self.right, self.possible)
 
     def __add__(self, other: AssociationScore) -> AssociationScore:
-        return AssociationScore(*map(add, astuple(self), astuple(other)))
+        return AssociationScore(*map(add, astuple(self), astuple(other), strict=True))
 
 
 NO_MATCHES = AssociationScore(0, 0, 0)
@@ -82,7 +82,7 @@ class FateScore:
         return reportable_pct(self.right, self.cases)
 
     def __add__(self, other: FateScore) -> FateScore:
-        return FateScore(*map(add, astuple(self), astuple(other)))
+        return FateScore(*map(add, astuple(self), astuple(other), strict=True))
 
 
 NO_FATES = FateScore(0, 0, 0, 0)

@@ -223,7 +223,7 @@ def _find_turn_deg(toward: Floats) -> Floats:
     """Return the shortest rotation vector that takes `BACKWARD` to a (3,) direction."""
     x, y, z = toward
     aside = max(math.hypot(x, y), 1e-12)  # This avoids 0 / 0 for a direction along the z axis.
-    return math.degrees(math.atan2(aside, -z)) * np.array([y, -x, 0.0]) / aside
+    return np.asarray(math.degrees(math.atan2(aside, -z)) * np.array([y, -x, 0.0]) / aside)
 
 
 class OrientationFilter:

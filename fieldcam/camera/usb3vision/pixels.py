@@ -83,7 +83,7 @@ def _unpacked(bits: int) -> Callable[[Rows], Bytes]:
 
     def high_bits(rows: Rows) -> Bytes:
         values = np.ascontiguousarray(rows).view("<u2")
-        return (values >> (bits - 8)).astype(np.uint8)
+        return np.asarray(values >> (bits - 8), np.uint8)
 
     return high_bits
 

@@ -262,7 +262,7 @@ def _endpoint(interface: usb.core.Interface, direction: int) -> int | None:
     return None
 
 
-class _Window(array):  # type: ignore[type-arg] # takes none before Python 3.12
+class _Window(array[int]):
     """An array that aliases another buffer.
 
     pyusb reads only into an `array.array`, whose address it gets from `buffer_info`. Overriding

@@ -258,7 +258,8 @@ def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> 
 def _is_repeated(row: SheetRow, header: Sequence[Sequence[str]]) -> bool:
     """Return whether a row equals one of a header's, normalizing no more cells than it takes."""
     return any(
-        len(names) == len(row.cells) and all(map(eq, names, map(_column_name, row.cells)))
+        len(names) == len(row.cells)
+        and all(map(eq, names, map(_column_name, row.cells), strict=True))
         for names in header
     )
 

@@ -222,10 +222,10 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         self.animation_level = "none"
 
     def on_load(self) -> None:
-        """Start each task after the handler that creates it, on every version of Python.
+        """Start each task after the handler that creates it.
 
-        From Python 3.12 on, Textual would start tasks at once, but not in its tests. A worker could
-        then open a screen before the handlers of the base classes have run.
+        Textual would start tasks at once, but not in its tests. A worker could then open a screen
+        before the handlers of the base classes have run.
         """
         asyncio.get_running_loop().set_task_factory(None)
 

@@ -191,7 +191,7 @@ def synthesize(tune: Tune) -> bytes:
         hertz = np.linspace(first_hz, last_hz, round(RATE_HZ * length_s))
         fade = np.minimum(np.hanning(len(hertz)) * 8, 1)  # An abrupt start or end would click.
         notes.append(np.sin(2 * np.pi * hertz.cumsum() / RATE_HZ) * fade)
-    return (np.concatenate(notes) * 14_000).astype("<i2").tobytes()
+    return np.asarray(np.concatenate(notes) * 14_000, "<i2").tobytes()
 
 
 def find_voice() -> str | None:

@@ -121,7 +121,7 @@ class Board:
         """The (N, 3) float32 corner positions in ID order, row by row, with z = 0."""
         row, column = np.divmod(np.arange(self.grid[0] * self.grid[1]), self.grid[0])
         flat = np.column_stack((column + 1, row + 1, np.zeros_like(row)))
-        return (flat * self.square_mm).astype(np.float32)
+        return np.asarray(flat * self.square_mm, np.float32)
 
     @cached_property
     def legacy_charuco(self) -> cv2.aruco.CharucoBoard:

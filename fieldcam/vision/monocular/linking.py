@@ -96,7 +96,7 @@ class _TrackSet:
         # Two tracks that share a view are different fruit, and so are competitors for a third
         # track.
         competing_odds = odds @ shares_view
-        return np.triu(odds / (1 + competing_odds + competing_odds.T - odds))
+        return np.asarray(np.triu(odds / (1 + competing_odds + competing_odds.T - odds)))
 
     def join(self, rank: int = 0) -> "_TrackSet":
         """Join the likeliest pair, or the next likeliest, and update all spheres (Kalman 1960)."""

@@ -34,7 +34,6 @@ FRUITLETS = (
 
 
 def unpack(folder: Path, number: int) -> Path:
-    # Debian 12's Python 3.11.2 has no `filter`, and the archives are our own.
     shutil.unpack_archive(SAMPLES / f"{number}.tar.xz", folder)
     return folder / "data"
 

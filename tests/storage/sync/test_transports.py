@@ -139,7 +139,7 @@ def test_unknown_or_unreachable_host_is_reported(tmp_path: Path) -> None:
         known, let_in = tmp_path / "ssh/known", tmp_path / "ssh/authorized"
         host, _, key = known.read_text().partition(" ")
         other = (tmp_path / "ssh/laptop.pub").read_text()
-        for file, content, message in (
+        for file, text, message in (
             (known, "", "key is unknown"),
             (known, f"{host} {other}", "key has changed. Either"),
             (known, f"{host} {key}", ""),
@@ -150,7 +150,7 @@ def test_unknown_or_unreachable_host_is_reported(tmp_path: Path) -> None:
             ),
             (let_in, "", "denied access to this laptop"),
         ):
-            file.write_text(content)
+            file.write_text(text)
             with pytest.raises(RemoteError, match=message) if message else nullcontext():
                 open_remote(name).list("log")
     with pytest.raises(RemoteUnreachableError, match="Cannot reach the remote"):

@@ -1,4 +1,4 @@
-"""A worker starts at the same point in a terminal as in the tests, on every Python."""
+"""A worker starts at the same point in a terminal as in the tests."""
 
 import asyncio
 
@@ -20,5 +20,5 @@ class WorkerApp(BaseApp[list[str]]):
 
 
 def test_worker_starts_after_the_handler_that_creates_it() -> None:
-    """Textual starts tasks eagerly only from Python 3.12 on, and never in `run_test`."""
+    """Textual starts tasks eagerly in a terminal, but never in `run_test`."""
     assert asyncio.run(WorkerApp().run_async(headless=True)) == ["handler", "worker"]

@@ -176,7 +176,9 @@ def convert_event(event: Event, entry: EntryId) -> Iterator[Event]:
             yield event
             yield position.to_note(entry)
         case ListStored():
-            yield events.ListStored(**asdict(event) | {"checked": _convert_list(event.checked)})
+            fields = asdict(event)
+            fields["checked"] = _convert_list(event.checked)
+            yield events.ListStored(**fields)
         case Added(diameter_mm=float()):
             yield AddedWithSize(**asdict(event), is_new=not event.pixels, overrides=True)
         case Calipered(pixels=tuple() as pixels) | Missing(pixels=tuple() as pixels):
@@ -194,14 +196,14 @@ def _convert_list(old: _CheckedList) -> StoredList:
     ]
     if old.highest_number:  # A removed row keeps its number from being given out again.
         removed.append(StoredRow(old.highest_number))
-    changed = {
-        "rows": (*rows, *map(_convert_row, old.missing)),
-        "removed": tuple(removed),
-        "unlisted": old.unlisted or (),
-        "confirmation": _convert_confirmation(old.confirmation, rows),
-    }
-    kept = {name: getattr(old, name) for name in StoredList.__struct_fields__}
-    return StoredList(**kept | changed)
+    fields = {name: getattr(old, name) for name in StoredList.__struct_fields__}
+    fields.update(
+        rows=(*rows, *map(_convert_row, old.missing)),
+        removed=tuple(removed),
+        unlisted=old.unlisted or (),
+        confirmation=_convert_confirmation(old.confirmation, rows),
+    )
+    return StoredList(**fields)
 
 
 def _convert_row(old: _Row) -> StoredRow:

@@ -144,7 +144,7 @@ class Table(DataTable[Text], can_focus=False):
     def _refill(self) -> None:
         headings, rows = self._content
         titles = [self._to_text(heading.removeprefix("<"), heading) for heading in headings]
-        texts = [list(map(self._to_text, row, headings)) for row in rows]
+        texts = [list(map(self._to_text, row, headings, strict=False)) for row in rows]
         widths = []
         for index, title in enumerate(titles):
             column = title, *(row[index] for row in texts)

@@ -209,7 +209,7 @@ class ListCheck:
         view = CheckView(
             self._browser.listed,
             self._browser.sketch(chosen),
-            subject=(self._browser.subject, type(step), chosen),
+            subject=(self._browser.subject, type(step).__name__, chosen),
             tally=text.format_tally(self._browser.listed.conclude()),
             caption=" ".join("●" if photo is self._browser.photo else "○" for photo in photos),
             steps=turns if len(photos) > 1 else (),

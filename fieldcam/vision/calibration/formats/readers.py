@@ -99,7 +99,7 @@ class SensorWindow:
         origin_px = np.array([self.x_px, self.y_px]) + (binning - 1) / 2
         to_window = np.diag([*(1 / binning), 1.0])
         to_window[:2, 2] = -origin_px / binning
-        return to_window @ matrix
+        return np.asarray(to_window @ matrix)
 
 
 def read_sensor_window(document: CalibrationDocument, size_px: tuple[int, int]) -> SensorWindow:
@@ -378,7 +378,7 @@ def _camera_info_rig(
     if len(sizes_px) > 1:
         raise right.make_error(f"and {left.path.name} have different image sizes.")
     (left_lens, left_projection), (right_lens, right_projection) = map(
-        _read_side, (left, right), windows
+        _read_side, (left, right), windows, strict=True
     )
     return assemble_rig(
         right, left_lens, right_lens, (left_projection, right_projection), sizes_px.pop()
