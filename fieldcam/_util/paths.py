@@ -4,7 +4,7 @@ import os
 from enum import Enum
 from pathlib import Path
 
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, StorageError
 
 
 class UserFolder(Enum):
@@ -63,6 +63,24 @@ def find_bundled_folder(name: str) -> Path:
     """Return a folder that is inside the package in a wheel, and next to it in a checkout."""
     package = Path(__file__).parents[1]
     return package / name if (package / name).is_dir() else package.parent / name
+
+
+def is_present(path: Path) -> bool:
+    """Return whether a file exists, where its absence would select another file or a default.
+
+    Raises:
+        StorageError: If that is unknown. `Path.exists` would then return False.
+    """
+    try:
+        path.stat()
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    except OSError as error:
+        raise StorageError(
+            f"Cannot read {path}: {error.strerror}.",
+            "Check the drive, and that you may open all folders on this path.",
+        ) from error
+    return True
 
 
 def find_existing_ancestor(path: Path) -> Path:

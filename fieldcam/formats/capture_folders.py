@@ -24,6 +24,7 @@ from typing import TypeVar
 import msgspec
 
 from fieldcam._util.limits import RIG_FILE, read_untrusted
+from fieldcam._util.paths import is_present
 from fieldcam._util.text import decode_text, format_count
 from fieldcam.errors import InputError
 from fieldcam.types import HIGHEST_TAG_ID
@@ -127,7 +128,7 @@ def list_visible(folder: Path) -> list[Path]:
 
 def is_image(path: Path) -> bool:
     """Return whether a path is a file with an image suffix."""
-    return path.suffix.lower() in IMAGE_SUFFIXES and path.is_file()
+    return path.suffix.lower() in IMAGE_SUFFIXES and is_present(path) and path.is_file()
 
 
 def pair_images(
@@ -432,7 +433,7 @@ def encode_rig_serials(serials: tuple[str, str]) -> bytes:
 def read_rig_serials(folder: Path) -> tuple[str, str] | None:
     """Read the left and right serial numbers, or return None if there is no `head.json`."""
     path = folder / SERIALS_FILE_NAME
-    if not path.exists():
+    if not is_present(path):
         return None
     try:
         serials = msgspec.json.decode(decode_text(read_untrusted(path, RIG_FILE)), type=_Serials)

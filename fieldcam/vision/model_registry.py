@@ -19,7 +19,7 @@ import msgspec
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
-from fieldcam._util.paths import find_bundled_folder
+from fieldcam._util.paths import find_bundled_folder, is_present
 from fieldcam.errors import InputError, ModelError
 from fieldcam.types.results import Uncertainty
 
@@ -159,7 +159,7 @@ def find_models(
 ) -> Models:
     """Find the networks, preferring the `named` folder, then custom, then bundled ones."""
     entries = {} if named is None else _load_model_folder(named)
-    if data is not None and (models_folder(data) / MANIFEST_NAME).exists():
+    if data is not None and is_present(models_folder(data) / MANIFEST_NAME):
         entries = _load_entries(models_folder(data), Origin.USER) | entries
     if len(entries) < len(NetworkRole):
         entries = _load_entries(shipped or select_precision().folder, Origin.SHIPPED) | entries
@@ -210,7 +210,7 @@ def add_model(role: NetworkRole, source: Path, data: Path) -> SegmentationModel 
 def set_custom_entry(data: Path, role: NetworkRole, entry: Mapping[str, Any] | None) -> None:
     """Select a file in DATA/models by its manifest entry, or for None the bundled network."""
     folder = models_folder(data)
-    manifest = _read_manifest(folder) if (folder / MANIFEST_NAME).exists() else {}
+    manifest = _read_manifest(folder) if is_present(folder / MANIFEST_NAME) else {}
     manifest.pop(role, None)
     manifest |= {"schema": MANIFEST_SCHEMA} | ({} if entry is None else {str(role): dict(entry)})
     write_durably(folder / MANIFEST_NAME, json.dumps(manifest, indent=2).encode() + b"\n")

@@ -4,6 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.paths import is_present
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.errors import CaptureTimeoutError, FlashError, IncompleteFrameError
@@ -105,7 +106,7 @@ class BoardCapture:
             self._save(pair)
 
     def _save(self, pair: BoardPair) -> None:
-        if not (rig_file := self._folder / SERIALS_FILE_NAME).exists():
+        if not is_present(rig_file := self._folder / SERIALS_FILE_NAME):
             write_durably(rig_file, encode_rig_serials(self._camera.serials))
         for side, image in (("left", pair.left), ("right", pair.right)):
             write_durably(self._folder / f"{pair.name}_{side}.png", encode_png(image))

@@ -6,6 +6,7 @@ from datetime import date
 from functools import partial
 from pathlib import Path
 
+from fieldcam._util.paths import is_present
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
@@ -222,7 +223,7 @@ def find_measured_tag_size_mm(season: Season | None) -> float | None:
 
 def load_block(data: Path, name: str) -> Season | None:
     """Return the season of a named block, or None if it is new. The data folder may be new too."""
-    if not (data / LOG_NAME).exists():
+    if not is_present(data / LOG_NAME):
         return None
     with open_read_only(data) as store:
         return find_season(store, name)

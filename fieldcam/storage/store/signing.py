@@ -18,6 +18,7 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.paths import is_present
 from fieldcam.errors import InputError, StorageError
 from fieldcam.storage.journal.entries import (
     Entry,
@@ -49,7 +50,7 @@ class SigningKey:
         """Generate a key in a new file that only this user can read. No key is ever replaced."""
         key = cls(Ed25519PrivateKey.generate())
         path = folder / KEY_NAME
-        if path.exists():
+        if is_present(path):
             path = path.with_stem(f"{path.stem}-{key.device}")
         write_durably(path, key._private.private_bytes_raw(), mode=0o600)
         return key
@@ -125,7 +126,7 @@ def get_key_path(folder: Path, device: EntryId) -> Path:
     """Return a device's key file. Only the first key of a data folder has no ID in its name."""
     first = folder / KEY_NAME
     later = first.with_stem(f"{first.stem}-{device}")
-    return later if later.exists() else first
+    return later if is_present(later) else first
 
 
 def find_signer(message: bytes, signature: str) -> EntryId | None:

@@ -10,6 +10,7 @@ from datetime import date
 from itertools import count
 from pathlib import Path
 
+from fieldcam._util.paths import is_present
 from fieldcam.errors import StorageError
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
 
@@ -32,14 +33,13 @@ def get_unaccepted_path(numbered: Path) -> Path:
 def find_current_calibration(data: Path) -> Path | None:
     """Return the newest stereo calibration file, or None if there is none."""
     files = ((number, path / CALIBRATION_NAMES[0]) for number, path in _iter_numbered_folders(data))
-    newest = max((numbered for numbered in files if numbered[1].is_file()), default=None)
-    return None if newest is None else newest[1]
+    return next((path for _, path in sorted(files, reverse=True) if is_present(path)), None)
 
 
 def _iter_numbered_folders(data: Path) -> Iterator[tuple[int, Path]]:
     folder = data / FOLDER_NAME
     try:
-        members = list(folder.iterdir()) if folder.is_dir() else []
+        members = list(folder.iterdir()) if is_present(folder) and folder.is_dir() else []
     except OSError as error:
         raise StorageError(f"Cannot read {folder}: {error.strerror}.") from error
     for path in members:
