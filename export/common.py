@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from tempfile import gettempdir
-from typing import Any, TypeVar
+from typing import Any
 from warnings import catch_warnings, simplefilter
 
 from export.convert.manifest import encode_json
@@ -27,7 +27,6 @@ FRESH = "fresh"
 """The value of `--start` that means training from scratch."""
 TEACHER = "facebook/sam2.1-hiera-tiny"
 """The default model that turns boxes into masks."""
-Item = TypeVar("Item")
 
 
 def run_command(command: Callable[[], None]) -> int:
@@ -73,7 +72,7 @@ def install_network(built: Path, out: Path, metadata: Mapping[str, Any]) -> Path
     return target
 
 
-def split_fold(
+def split_fold[Item](
     items: Sequence[Item], name: Callable[[Item], str], folds: int, fold: int
 ) -> tuple[tuple[Item, ...], tuple[Item, ...]]:
     """Split items deterministically into a training set and a held-out fold.

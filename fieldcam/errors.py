@@ -120,7 +120,7 @@ class MissingExtraError(InputError):
     """An optional dependency is not installed."""
 
     @classmethod
-    def for_package(cls, purpose: str, package: str) -> "MissingExtraError":
+    def for_package(cls, purpose: str, package: str) -> MissingExtraError:
         """Build the error for a Python package that only some offices need."""
         return cls(
             f"{purpose} needs the package {package}.",

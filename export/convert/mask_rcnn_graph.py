@@ -1,7 +1,5 @@
 """An export wrapper and parity check for torchvision and Detectron2 Mask R-CNNs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The accuracy of `fieldcam size` on rendered pairs, whose true sizes are known."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

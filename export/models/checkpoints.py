@@ -13,7 +13,7 @@ from argparse import Namespace
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import torch
@@ -24,7 +24,6 @@ from torch import Tensor, nn
 from fieldcam._util.atomic import write_durably
 from fieldcam.errors import InputError
 
-Model = TypeVar("Model", bound=nn.Module)
 STATE_DICT_KEYS = ("model", "state_dict", "model_state_dict")
 """Keys under which training scripts store the network next to the optimizer."""
 PARALLEL_PREFIX = "module."
@@ -71,7 +70,7 @@ def _sort_metadata(content: bytes) -> bytes:
     return content[:8] + encoded.ljust(size) + content[8 + size :]
 
 
-def load_model(
+def load_model[Model: nn.Module](
     path: Path, build: Callable[[dict[str, Any]], Model], kind: str
 ) -> tuple[Model, dict[str, Any]]:
     """Load a file written by `save_tensors`; return the model in eval mode and metadata.

@@ -5,8 +5,6 @@ and adapting the detector to an orchard cannot change how a fruitlet is outlined
 pixel-edge coordinates: pixel i spans i to i + 1.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any

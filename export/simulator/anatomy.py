@@ -12,8 +12,6 @@ learns to outline the core, and the neck, calyx and stalk cannot bias a diameter
 A model matched the proportions to flash photos by Freeman and Kantor (arXiv 2503.03200).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import numpy as np

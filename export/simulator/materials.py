@@ -4,8 +4,6 @@ Colors are linear RGB reflectances. They vary widely on purpose, from hairy gray
 after bloom to purple ones, and from fresh to dull leaves. Textures use object-fixed coordinates.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import cv2

@@ -4,8 +4,6 @@ Lengths are in millimeters, and each object has its own frame. A leaf runs from 
 with its upper face toward +z. A tag is centered in the plane z = 0 with its rows running down +y.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum

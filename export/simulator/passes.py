@@ -4,8 +4,6 @@ The camera pans onto the cluster, rests, circles it, rests again and pans away. 
 it is throughout. The camera's motion blurs a frame, but the wind does not.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ Plans contain only numbers, not geometry. Everything follows from the block's se
 be recreated from the seed stored with its captures.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import numpy as np

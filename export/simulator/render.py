@@ -4,8 +4,6 @@ Scenes are lit by flash lamps next to the lenses and by weak daylight, against a
 Rows of large arrays are selected with `take`, which is faster than indexing.
 """
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import dataclass, replace
 

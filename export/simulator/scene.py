@@ -4,8 +4,6 @@ The frame has its origin at the spur, x right, y down (gravity) and z away from 
 millimeters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial

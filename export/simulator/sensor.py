@@ -1,7 +1,5 @@
 """A camera sensor model: lens, exposure, noise, Bayer filter and tone curve."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import cv2

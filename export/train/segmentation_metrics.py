@@ -1,7 +1,5 @@
 """Precision, recall and mask quality of a network in training, as fieldcam would run it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from statistics import median

@@ -1,7 +1,5 @@
 """The supervised loss of the stereo network."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from fieldcam._util import system
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
@@ -18,8 +18,6 @@ from fieldcam.errors import (
     ImageReadError,
     InputError,
 )
-
-Parsed = TypeVar("Parsed")
 
 KIB, MIB = 2**10, 2**20
 IN_USE_HINT = "If another program, such as Excel, has it open, close it. Or check its permissions."
@@ -179,7 +177,9 @@ def _make_folder_error(path: Path, limits: FileLimits) -> Exception:
     return limits.make_error(f"{path} is a folder, not {limits.name_with_article}.")
 
 
-def read_in_subprocess(read: Callable[[Path], Parsed], path: Path, limits: FileLimits) -> Parsed:
+def read_in_subprocess[Parsed](
+    read: Callable[[Path], Parsed], path: Path, limits: FileLimits
+) -> Parsed:
     """Call the module-level function `read` on a file in a subprocess with CPU and memory limits.
 
     This is for libraries that cannot enforce limits themselves, such as those that unpack a whole
@@ -205,7 +205,9 @@ def read_in_subprocess(read: Callable[[Path], Parsed], path: Path, limits: FileL
         raise limits.make_error(crashed) from error
 
 
-def _read_within_limits(read: Callable[[Path], Parsed], path: Path, limits: FileLimits) -> Parsed:
+def _read_within_limits[Parsed](
+    read: Callable[[Path], Parsed], path: Path, limits: FileLimits
+) -> Parsed:
     """Apply the CPU and memory limits to this process, then call `read` on the file."""
     system.limit_resources(limits.max_memory_bytes, limits.max_cpu_s)
     return read(path)

@@ -73,7 +73,7 @@ def is_present(path: Path) -> bool:
     """
     try:
         path.stat()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     except OSError as error:
         raise StorageError(
@@ -92,7 +92,7 @@ def find_existing_ancestor(path: Path) -> Path:
     """
     try:
         path.stat()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         if (parent := path.absolute().parent) == path:  # A drive may be missing on Windows.
             raise
         return find_existing_ancestor(parent)

@@ -25,14 +25,11 @@ from pathlib import Path
 from queue import Empty, SimpleQueue
 from subprocess import PIPE, Popen, TimeoutExpired
 from time import monotonic
-from typing import IO, Any, BinaryIO, Self, TypeVar, TypeVarTuple, cast
+from typing import IO, Any, BinaryIO, Self, cast
 
 from fieldcam._util import system
 from fieldcam._util.cores import BLAS_VARIABLES
 from fieldcam._util.crash_log import explain_import_error
-
-Result = TypeVar("Result")
-Arguments = TypeVarTuple("Arguments")
 
 IDLE_S = 2.0
 """After this long without a request, as between two passes, a subprocess frees its memory."""
@@ -320,7 +317,7 @@ class FunctionProcess:
         self._lock = threading.Lock()
         self._closed = False
 
-    def call(
+    def call[*Arguments, Result](
         self,
         function: Callable[[*Arguments], Result],
         *arguments: *Arguments,
@@ -346,7 +343,7 @@ class FunctionProcess:
             raise error
         return cast(Result, result)
 
-    def iterate(
+    def iterate[*Arguments, Result](
         self,
         function: Callable[[*Arguments], Iterator[Result]],
         *arguments: *Arguments,
@@ -371,7 +368,7 @@ class FunctionProcess:
         self.close()
 
 
-def run_task(
+def run_task[*Arguments, Result](
     function: Callable[[*Arguments], Result], *arguments: *Arguments, timeout_s: float | None = None
 ) -> Result:
     """Call one module-level function in a new subprocess, as `FunctionProcess.call` does."""

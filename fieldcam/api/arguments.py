@@ -1,7 +1,5 @@
 """The types of the API's arguments and records, and the checks that raise InputError."""
 
-from __future__ import annotations
-
 import json
 import math
 import os
@@ -10,7 +8,7 @@ from datetime import date, datetime
 from enum import StrEnum
 from numbers import Integral, Real
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -27,7 +25,6 @@ StrPath = str | os.PathLike[str]
 Day = date | str
 """A date, or its ISO form such as "2026-05-21"."""
 Record = dict[str, Any]
-Choice = TypeVar("Choice", bound=StrEnum)
 
 
 def check_path(name: str, value: object, expected: str = "a path") -> Path:
@@ -40,7 +37,7 @@ def check_path(name: str, value: object, expected: str = "a path") -> Path:
     return Path(value)
 
 
-def check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
+def check_choice[Choice: StrEnum](name: str, value: object, choices: type[Choice]) -> Choice:
     """Return the enum member that equals `value`, or raise InputError naming `name`."""
     for choice in choices:
         if isinstance(value, str) and value == choice:
@@ -92,7 +89,7 @@ def check_positions(
     """Return rows of finite numbers as long as `example`, or raise InputError naming `name`."""
     try:
         checked = np.array(list(positions), np.float64)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         checked = np.array([math.nan])
     if len(checked) and (checked.shape[1:] != (len(example),) or not np.isfinite(checked).all()):
         raise InputError(
@@ -109,7 +106,7 @@ def check_place(at: Sequence[float]) -> PointPx | SpanPx:
             ((x, y),) = check_positions("at", [at], (702, 488))
             return x, y
         ((x1, y1, x2, y2),) = check_positions("at", [at], (700, 540, 735, 545))
-    except (InputError, TypeError):
+    except InputError, TypeError:
         raise InputError(f"at must be (x, y) or (x1, y1, x2, y2), not {at!r}.") from None
     return x1, y1, x2, y2
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
+from typing import TYPE_CHECKING, Self
 
 from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
@@ -32,8 +32,6 @@ HELD_FRAME_S = 0.25
 """The time between previews while the video is held, which leaves the cores to the analysis."""
 IDLE_S = 0.1
 """The time between previews while the video is paused or has ended."""
-Result = TypeVar("Result")
-Arguments = TypeVarTuple("Arguments")
 
 
 @dataclass(slots=True)
@@ -167,7 +165,9 @@ class RecordedCamera:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _call(self, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
+    def _call[*Arguments, Result](
+        self, function: Callable[[*Arguments], Result], *arguments: *Arguments
+    ) -> Result:
         try:
             return self._process.call(function, *arguments, timeout_s=TIMEOUT_S)
         except CRASHES as error:

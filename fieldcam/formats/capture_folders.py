@@ -19,7 +19,6 @@ from dataclasses import dataclass, replace
 from datetime import date, datetime, time, timedelta
 from itertools import starmap
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -30,7 +29,6 @@ from fieldcam.errors import InputError
 from fieldcam.types import HIGHEST_TAG_ID
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
 
-_Shared = TypeVar("_Shared")
 DAY_FOLDER = re.compile(r"[12]\d{3}-\d{2}-\d{2}", re.ASCII)
 VIEW_FILE = re.compile(r"(\d{1,6})_0*([1-9]\d{0,5})(?:_(left|right))?", re.ASCII | re.IGNORECASE)
 RECORDING_FOLDER = re.compile(r"(\d{1,6})_([12]\d{3}(?:-\d{2}){5})", re.ASCII)
@@ -131,9 +129,9 @@ def is_image(path: Path) -> bool:
     return path.suffix.lower() in IMAGE_SUFFIXES and is_present(path) and path.is_file()
 
 
-def pair_images(
-    images: Iterable[tuple[_Shared, str, Path]],
-) -> tuple[list[tuple[_Shared, Path, Path]], list[FolderProblem]]:
+def pair_images[Shared](
+    images: Iterable[tuple[Shared, str, Path]],
+) -> tuple[list[tuple[Shared, Path, Path]], list[FolderProblem]]:
     """Pair left and right images by their shared key.
 
     Each image is given as its key, its side (`left` or `right`) and its path.
@@ -142,7 +140,7 @@ def pair_images(
         The (key, left path, right path) of each pair, and a problem for each duplicate or unpaired
         image.
     """
-    by_key: dict[_Shared, dict[str, Path]] = {}
+    by_key: dict[Shared, dict[str, Path]] = {}
     problems = []
     for shared, side, path in images:
         first = by_key.setdefault(shared, {}).setdefault(side, path)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import groupby
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import av
 import cv2
@@ -46,7 +46,7 @@ PQ, HLG = 16, 18
 BT2020_TO_BT709 = np.array([(1.66, -0.59, -0.07), (-0.12, 1.13, -0.01), (-0.02, -0.1, 1.12)])
 
 
-_Packet: TypeAlias = "av.Packet[av.VideoStream]"
+type _Packet = "av.Packet[av.VideoStream]"
 
 
 class _Frame(NamedTuple):
@@ -219,7 +219,7 @@ class VideoReader:
                     yield from stream.decode(packet)
                 except av.FFmpegError:
                     self.is_damaged = True
-        except (av.FFmpegError, IndexError):  # The latter is for a stream that appears midway.
+        except av.FFmpegError, IndexError:  # The latter is for a stream that appears midway.
             self.is_damaged = True
 
     def _to_rgb(self, pixels: av.VideoFrame, step: int = 1) -> ImageU8:

@@ -27,7 +27,7 @@ class Question(StrEnum):
     RECORDS = "records"
 
     @property
-    def answers(self) -> "dict[str, Assumption]":
+    def answers(self) -> dict[str, Assumption]:
         """Every possible answer, by its name."""
         return {
             assumption.answer: assumption

@@ -27,7 +27,7 @@ class CropPlan:
     """Trunk cross-sectional area (TCSA)."""
     unusual: Mapping[Setting, Sequence[float]] = field(default_factory=dict)
     """The values that went into the averages although they are far from the other trees'."""
-    typical: "CropPlan | None" = None
+    typical: CropPlan | None = None
     """The same plan with each unusual value replaced by the median; None if there is none."""
 
     @classmethod

@@ -155,7 +155,7 @@ class Forecast:
     _sample: Sample
     _rules: tuple[Assumption, Assumption]
     _difference: Choice
-    _compute_if_bare: "Callable[[], Forecast] | None"
+    _compute_if_bare: Callable[[], Forecast] | None
     """None unless there are empty scans that nobody has explained."""
 
     @cached_property
@@ -352,7 +352,7 @@ class Forecast:
         return widen_to_one_cluster(interval, estimate, full, self.judged_clusters)
 
     @cached_property
-    def _if_bare(self) -> "Forecast | None":
+    def _if_bare(self) -> Forecast | None:
         """The forecast if the empty scans are of bare clusters, as they often are."""
         if self._compute_if_bare is not None:
             with suppress(InputError):

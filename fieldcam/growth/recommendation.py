@@ -133,7 +133,7 @@ class Recommendation:
     """Set exactly when the code is NONE."""
     question: Choice | None = None
     """The choice on which the advice depends, if that is the obstacle."""
-    alternatives: "Mapping[Assumption, Recommendation]" = field(default_factory=dict)
+    alternatives: Mapping[Assumption, Recommendation] = field(default_factory=dict)
     """The advice under each of the other plausible assumptions."""
 
     @property

@@ -66,7 +66,7 @@ class Canvas:
         self._picture = Image.fromarray(image)
 
     @classmethod
-    def blank(cls, size: Size, color: Color) -> "Canvas":
+    def blank(cls, size: Size, color: Color) -> Canvas:
         """Return a canvas of one color."""
         return cls(np.asarray(Image.new("RGB", size, color)))
 

@@ -1,7 +1,5 @@
 """The layout of a forecast or a trial as a printable HTML report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from fieldcam._util.text import format_count, format_optional

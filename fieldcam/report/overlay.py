@@ -75,7 +75,7 @@ class CloseUp:
     """In the pixels of `image`."""
 
     @classmethod
-    def cut(cls, left: ImageU8, fruitlet: Detection) -> "CloseUp":
+    def cut(cls, left: ImageU8, fruitlet: Detection) -> CloseUp:
         """Copy a fruitlet's surroundings from the rectified (H, W, 3) or (H, W) left image."""
         outline = fruitlet.get_outline()
         x, y = outline.center_px

@@ -8,8 +8,6 @@ Image pixels are those of the photo, with their centers at whole numbers. Pictur
 of the drawing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from math import ceil, cos, floor, hypot, pi, sin

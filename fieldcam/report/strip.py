@@ -105,7 +105,7 @@ class _Grid:
     gap_px: int
 
     @classmethod
-    def fit(cls, cards: int, columns: int, tiles: int, size: Size, line_px: int) -> "_Grid":
+    def fit(cls, cards: int, columns: int, tiles: int, size: Size, line_px: int) -> _Grid:
         rows = ceil(cards / columns)
         width_px = size[0] / columns
         # Sixels come in bands of six rows, so up to five at the bottom are not shown.

@@ -31,7 +31,7 @@ class Stalk:
     precision: F64
     """(3, 3) per mm²."""
 
-    def rotate(self, rotation: F64) -> "Stalk":
+    def rotate(self, rotation: F64) -> Stalk:
         """Return the stalk after a (3, 3) rotation."""
         return Stalk(rotation @ self.offset_mm, rotation @ self.precision @ rotation.T)
 

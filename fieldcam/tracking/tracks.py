@@ -158,7 +158,7 @@ class View:
     """For a phone's view, the result of its whole pass, of which `result` shows one frame."""
     circled: frozenset[int] = frozenset()
     """The outlines that are circles which the operator fitted to a fruit's edges."""
-    original: "View | None" = None
+    original: View | None = None
     """The view without the operator's corrections, if it has any."""
     analysis: str = ""
     """What tells this result from others of the capture, such as the name of its file."""
@@ -186,11 +186,11 @@ class View:
         return [fruitlet for fruitlet in self.fruitlets if fruitlet.in_target]
 
     @property
-    def unaided(self) -> "View":
+    def unaided(self) -> View:
         """The view as the analysis gave it."""
         return self.original or self
 
-    def with_list(self, stored: StoredList) -> "View":
+    def with_list(self, stored: StoredList) -> View:
         """Return the view with the outlines and the removals of a list, and of no other."""
         view = self.with_outlines(stored.outlines)
         removed = set(find_refs([view], stored.removed_pixels))
@@ -201,7 +201,7 @@ class View:
         struck_out = frozenset(ref.detection for ref in removed)
         return replace(view, struck_out=struck_out, original=self.unaided)
 
-    def with_outlines(self, outlines: Iterable[Outline]) -> "View":
+    def with_outlines(self, outlines: Iterable[Outline]) -> View:
         """Return the unaided view with its outlines, each in place of its fruit's detection."""
         view = self.unaided
         for outline in outlines:

@@ -236,7 +236,7 @@ class FruitletList:
             tag_id, cluster_mm=self.cluster_mm, is_followed=is_followed, place_mm=place_mm
         )
 
-    def conclude(self) -> "FruitletList":
+    def conclude(self) -> FruitletList:
         """Return the list of a scan that gets no more views."""
         return replace(self, next_step=self.final_step, turn_deg=0)
 

@@ -3,8 +3,6 @@
 Caliper and camera measurements are both converted to these types.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace

@@ -6,8 +6,6 @@ camera frame is that of the rectified left camera: x right, y down, z forward, i
 disparity.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -15,7 +13,7 @@ from datetime import datetime
 from enum import StrEnum
 from pathlib import Path
 from time import monotonic
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -31,7 +29,6 @@ FloatMap = npt.NDArray[np.float32]
 Points = npt.NDArray[np.float32]
 """(N, 3) float32 in the camera frame, mm."""
 Floats = npt.NDArray[np.floating[Any]]
-_Lengths = TypeVar("_Lengths", float, Floats)
 
 
 class PixelFormat(StrEnum):
@@ -265,11 +262,11 @@ class Calibration:
         lengths_px = self.focal_px / step, self.cx_px / step, self.cy_px / step
         return Calibration(*size_px, *lengths_px, self.baseline_mm)
 
-    def range_mm(self, disparity_px: _Lengths) -> _Lengths:
+    def range_mm[Lengths: (float, Floats)](self, disparity_px: Lengths) -> Lengths:
         """Convert a disparity, or an array of them, to depth z."""
         return self.focal_px * self.baseline_mm / disparity_px
 
-    def disparity_px(self, range_mm: _Lengths) -> _Lengths:
+    def disparity_px[Lengths: (float, Floats)](self, range_mm: Lengths) -> Lengths:
         """Convert a depth z, or an array of them, to disparity."""
         return self.focal_px * self.baseline_mm / range_mm
 

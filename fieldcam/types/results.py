@@ -136,7 +136,7 @@ class TagPose:
         """The depth of the tag's center, or None without a calibration."""
         return None if self.translation_mm is None else self.translation_mm[2]
 
-    def scale(self, factor: float) -> "TagPose":
+    def scale(self, factor: float) -> TagPose:
         """Return the pose of a tag that looks the same, but is larger by a factor."""
         if self.translation_mm is None:
             return self
@@ -256,7 +256,7 @@ class Detection:
             return Ellipse(self.center_px, side_px, side_px, 0.0)
         return self.outline
 
-    def strip_depth(self) -> "Detection":
+    def strip_depth(self) -> Detection:
         """Return the fruit without its size, 3D data and cluster, flagged as NO_DEPTH."""
         return replace(
             self, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
@@ -442,7 +442,7 @@ class AnalysisResult:
         """The kind of camera that took the view."""
         return SizeSource.CAMERA if self.calibration.baseline_mm else SizeSource.PHONE
 
-    def correct_tag_size(self, tag_size_mm: float) -> "AnalysisResult":
+    def correct_tag_size(self, tag_size_mm: float) -> AnalysisResult:
         """Return the result with its tag as far away as the tag's true size puts it."""
         factor = tag_size_mm / self.settings.tag_size_mm
         return replace(self, tag=self.tag and self.tag.scale(factor))

@@ -319,7 +319,7 @@ class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
         rows = tuple(replace(row, detections=()) for row in self.open_links().rows)
         return replace(self, rows=rows, measured_on=None, linked_to=None, review=Review())
 
-    def agrees_with(self, other: "StoredList") -> bool:
+    def agrees_with(self, other: StoredList) -> bool:
         """Return whether two lists have the same fruit, sizes and matches, under any numbers."""
         if self.is_other_cluster != other.is_other_cluster or self.is_bare != other.is_bare:
             return False

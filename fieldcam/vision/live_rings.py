@@ -98,7 +98,7 @@ class RingFollower:
             self._body.advance(later)
         return self._body.list_rings()
 
-    def _start(self, source: RingSource, camera: CalibratedCamera) -> "_Body | None":
+    def _start(self, source: RingSource, camera: CalibratedCamera) -> _Body | None:
         """Place a view's fruitlets in the nearest frame, or return None if no frame is near."""
         nearest = min(self._frames, key=lambda frame: abs(frame.time_s - source.time_s))
         offset_s = nearest.time_s - source.time_s

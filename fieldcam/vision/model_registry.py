@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, fields
 from enum import StrEnum
 from hashlib import file_digest
 from pathlib import Path
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 
 import msgspec
 
@@ -113,9 +113,6 @@ class StereoModel(ModelFile):
     """Input pixels per image pixel that the network was trained for."""
     offset_px: Annotated[int, msgspec.Meta(ge=0)] = 0
     """The offset added to all disparities, because the network was not trained on negative ones."""
-
-
-Model = TypeVar("Model", bound=ModelFile)
 
 
 @dataclass(frozen=True, slots=True)
@@ -315,7 +312,7 @@ def _read_manifest(folder: Path) -> dict[str, Any]:
     return manifest
 
 
-def _parse_settings(model: ModelFile, kind: type[Model]) -> Model:
+def _parse_settings[Model: ModelFile](model: ModelFile, kind: type[Model]) -> Model:
     """Add the settings in a network's metadata to its entry, or raise ModelError."""
     entry = {member.name: getattr(model, member.name) for member in fields(ModelFile)}
     try:

@@ -1,7 +1,5 @@
 """The analysis pipeline, from a rectified stereo pair to an `AnalysisResult`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ it located. Stereo matching runs only around the detections, and within the disp
 the tag's distance allows.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import astuple, dataclass, replace

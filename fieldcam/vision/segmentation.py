@@ -10,8 +10,6 @@ own graph takes optional `extra_boxes`, (K, 4) in its input's pixels, and append
 outputs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -28,8 +28,6 @@ outliers. A weak shape prior reflects that the core is only moderately prolate, 
 prediction of the occluded arc has a low weight. Both matter only if the visible arc is short.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 Captures and fruit that the operator points at both go through these stages.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The basic operation matches a left crop against a right crop taken `offset_px` f
 a bounded search window. A disparity outside the window becomes NaN and is never clamped.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from typing import Protocol, Self

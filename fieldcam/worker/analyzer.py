@@ -1,7 +1,5 @@
 """The vision backend of the worker process, which the UI process never imports."""
 
-from __future__ import annotations
-
 import functools
 from collections import deque
 from concurrent.futures import Future, ThreadPoolExecutor

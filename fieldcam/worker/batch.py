@@ -5,8 +5,6 @@ data folder, so they receive the networks and the complete pairs. Each process k
 loaded between pairs.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -3,6 +3,8 @@
 It is separate from the analysis worker, so that choosing views never waits for the networks.
 """
 
+from __future__ import annotations
+
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -109,7 +111,7 @@ def _analyze(
 
 
 @cache
-def _get_state() -> tuple["PreviewSequence", "RingFollower"]:
+def _get_state() -> tuple[PreviewSequence, RingFollower]:
     import cv2
 
     from fieldcam.vision.live_rings import RingFollower

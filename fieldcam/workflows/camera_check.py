@@ -3,6 +3,8 @@
 It streams as a walk does, while another process analyzes views, and then takes one photo.
 """
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
@@ -165,7 +167,7 @@ def _time_view_s(data: Path | None) -> float:
 
 
 @cache
-def _load_pipeline(data: Path | None) -> "Pipeline":
+def _load_pipeline(data: Path | None) -> Pipeline:
     from fieldcam.vision.model_registry import find_models
     from fieldcam.vision.provider_selection import load_pipeline
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 from compileall import compile_dir
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from support.terminals import Terminal
 
@@ -17,7 +16,6 @@ from fieldcam.errors import InputError
 
 ROOT = Path(__file__).parents[2]
 TERMINAL_SIZE = 120, 36
-Result = TypeVar("Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +68,7 @@ def extract_commit(commit: str, folder: Path) -> Checkout:
     return Checkout(folder)
 
 
-def run_by_turns(
+def run_by_turns[Result](
     measure: Callable[[Checkout], Result], base: Checkout, run_count: int
 ) -> tuple[list[Result], list[Result]]:
     """Return this checkout's results and the base's, which alternate because speed drifts."""

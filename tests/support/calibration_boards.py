@@ -4,8 +4,6 @@ Each pixel's ray is undistorted and intersected with the board's plane. The rend
 with the calibration solver.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import lru_cache

@@ -42,7 +42,7 @@ class Crew:
         self.entries.append(decode_entry(encode_entry(header, stated)))
         return self.entries[-1].id
 
-    def pull(self, other: "Crew") -> None:
+    def pull(self, other: Crew) -> None:
         self.entries = list({each.id: each for each in (*self.entries, *other.entries)}.values())
 
     @property

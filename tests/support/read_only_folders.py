@@ -23,7 +23,7 @@ def read_only(folder: Path) -> Iterator[Path]:
     place.mkdir()
     try:
         subprocess.run(["mount", "--bind", folder, place], check=True, capture_output=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip("this container may not mount")
     try:
         subprocess.run(["mount", "-o", "remount,ro,bind", place], check=True)

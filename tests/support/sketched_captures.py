@@ -5,8 +5,6 @@ painted as spheres with a stalk and a calyx, with depth and object IDs for occlu
 sketches take seconds, so a test can store a whole season.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache

@@ -5,8 +5,6 @@ names in it durable. Any part of the remaining changes may or may not survive. D
 sector, so a single write can be torn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from queue import Queue
 from tempfile import TemporaryDirectory
-from typing import TypeVar
 
 from support.factories.results import CAMERA
 from support.requests import SHOOT
@@ -23,7 +22,6 @@ from torture.paths import IMPORTS
 
 LIMITS = WorkerLimits(pair_s=6.0, first_pair_s=6.0, restarts=100_000, tries=1)
 PATIENCE_S = 60.0
-_Event = TypeVar("_Event", bound=Message)
 
 
 @dataclass(slots=True)
@@ -66,7 +64,7 @@ def run_faults(folder: Path, captures: int) -> FaultReport:
     return found
 
 
-def _next(listener: Queue[Message], kind: type[_Event]) -> _Event:
+def _next[Expected: Message](listener: Queue[Message], kind: type[Expected]) -> Expected:
     while not isinstance(event := listener.get(timeout=PATIENCE_S), kind):
         assert not isinstance(event, VerdictReady)
     return event

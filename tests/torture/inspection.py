@@ -1,7 +1,5 @@
 """Comparison of a data folder's contents with what was acknowledged as saved."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields
 from typing import Self
 

@@ -1,7 +1,5 @@
 """The whole pipeline on synthetic scenes, with perfect stand-ins for the networks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

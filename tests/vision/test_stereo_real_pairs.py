@@ -1,7 +1,5 @@
 """Both matchers on the Middlebury 2003 pairs: real texture, real occlusions, true disparity."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

@@ -3,15 +3,13 @@
 Invalid images and labels are skipped and counted by reason.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import numpy as np
@@ -25,7 +23,6 @@ MAX_MASKS = 255
 """The limit per image. Any further fruit is labeled by its box only."""
 FRUIT_CLASS_PATTERN = re.compile("fruit|apple", re.IGNORECASE)
 """If other classes are defined but empty, the labeled one is chosen only if its name matches."""
-_File = TypeVar("_File")
 
 
 class CocoImage(msgspec.Struct, frozen=True):
@@ -207,7 +204,7 @@ class CocoReader:
             return None
         try:
             packed = _encode_rle(segmentation, height, width)
-        except (TypeError, ValueError, KeyError):
+        except TypeError, ValueError, KeyError:
             packed = None
         if packed is None:
             self.skipped["outline", "with malformed data or fewer than three points"] += 1
@@ -280,7 +277,7 @@ def _load_coco(path: Path) -> CocoFile:
         raise InputError(f"{path} is not a valid COCO file: {error}.") from error
 
 
-def _decode(path: Path, kind: type[_File]) -> _File:
+def _decode[File](path: Path, kind: type[File]) -> File:
     """Decode a JSON file, raising ValidationError if it has a different schema."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)

@@ -4,8 +4,6 @@ Fruit may be labeled by masks or by boxes only, and some regions may be ignored.
 pixel-edge coordinates: pixel i spans i to i + 1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -52,7 +52,7 @@ class Source:
         for _ in range(MAX_FAILURES):
             try:
                 window = self.draw_window(rng)
-            except (BadZipFile, EOFError, OSError):
+            except BadZipFile, EOFError, OSError:
                 continue
             if window is not None:
                 transform = sample_transform(window, settings, rng)

@@ -1,7 +1,5 @@
 """Turn box labels into masks with SAM 2.1, so that boxes alone can train both heads."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

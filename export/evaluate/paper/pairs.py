@@ -3,7 +3,6 @@
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
-from typing import TypeVar
 
 import numpy as np
 
@@ -18,7 +17,6 @@ from fieldcam.workflows.evaluation.agreement import (
 
 OUTLIER_Z = 3.0
 """The z-score within a visit at which a size is excluded (paper, "Fruitlet Sizing")."""
-Key = TypeVar("Key")
 NEARBY_DAYS = 3
 """Caliper sizes within this many days of a walk were probably meant for comparison with it."""
 
@@ -148,7 +146,7 @@ def find_nearby_days(
             yield day, near
 
 
-def _find_outliers(sizes_mm: Mapping[Key, float]) -> frozenset[Key]:
+def _find_outliers[Key](sizes_mm: Mapping[Key, float]) -> frozenset[Key]:
     """Return the keys of sizes at least `OUTLIER_Z` standard deviations from the mean."""
     if not sizes_mm:
         return frozenset()

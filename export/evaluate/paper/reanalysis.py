@@ -47,7 +47,7 @@ def _reanalyze(
     analyzer = CaptureAnalyzer(pipeline, view.result.calibration, settings)
     try:
         result = analyzer.analyze(season.locate_files(capture), view.result.expectation)
-    except (StorageError, ImageReadError):
+    except StorageError, ImageReadError:
         return None
     assert isinstance(result, AnalysisResult)
     checked = season.get_scan(capture.tag_id or 0, capture.day).checked

@@ -1,7 +1,5 @@
 """Evaluation of sizing, tracking and speed against calipers (paper Tables 2 and 4)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from datetime import date

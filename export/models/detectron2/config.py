@@ -199,6 +199,6 @@ def _flatten(document: Document, prefix: str = "") -> dict[str, Any]:
 def _parse_literal(text: str) -> object:
     try:
         read: object = ast.literal_eval(text)
-    except (ValueError, SyntaxError):
+    except ValueError, SyntaxError:
         return text
     return read

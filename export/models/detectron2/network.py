@@ -8,7 +8,6 @@ import math
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 from itertools import count, takewhile
-from typing import TypeVar
 
 import torch
 from torch import Tensor, nn
@@ -31,8 +30,6 @@ OBJECTNESS_DIVISOR = 16
 """The divisor that keeps objectness logits from saturating the sigmoid."""
 IGNORED_BUFFERS = ("pixel_mean", "pixel_std", "cell_anchors", "num_batches_tracked")
 """Name fragments of buffers that only repeat the configuration or are not needed."""
-
-Layer = TypeVar("Layer", bound=nn.Module)
 
 
 class UnsupportedNetworkError(ValueError):
@@ -91,7 +88,7 @@ class LayerFactory:
             )
 
 
-def _load_layer(layer: Layer, weight: Tensor, bias: Tensor) -> Layer:
+def _load_layer[Layer: nn.Module](layer: Layer, weight: Tensor, bias: Tensor) -> Layer:
     layer.load_state_dict({"weight": weight, "bias": bias})
     return layer
 

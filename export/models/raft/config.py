@@ -1,7 +1,5 @@
 """Architecture settings of RAFT-Stereo and its standard configurations."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from enum import StrEnum

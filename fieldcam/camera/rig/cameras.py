@@ -196,7 +196,7 @@ class RigCamera:
         try:
             if self.features.is_available(name):
                 return [f"{name} {self.features.read(name)}"]
-        except (CameraUnresponsiveError, CameraUnpluggedError):
+        except CameraUnresponsiveError, CameraUnpluggedError:
             raise
         except DeviceError as error:
             return [f"{name} unknown ({error.message})"]

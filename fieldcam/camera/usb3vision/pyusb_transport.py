@@ -123,7 +123,7 @@ def _find_driver(bus: int, address: int, devices: Path) -> str | None:
         try:
             if int((device / "devnum").read_text()) != address:
                 continue
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         for driver in sorted(device.glob(f"{device.name}:*/driver")):
             if (name := driver.resolve().name) != "usbfs":
@@ -206,7 +206,7 @@ def _devices(backend: IBackend | None) -> Iterator[usb.core.Device]:
         yield device
 
 
-def load_libusb() -> "libusb1._LibUSB | None":
+def load_libusb() -> libusb1._LibUSB | None:
     """Return pyusb's libusb backend, or None if no libusb can be started on this machine.
 
     The system's library is preferred because it gets the distribution's updates. The copy in

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, timedelta
 from time import monotonic
-from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
+from typing import TYPE_CHECKING, Self
 
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.camera.interface import StreamStatus
@@ -28,8 +28,6 @@ OPEN_TIMEOUT_S = 30.0
 CLOSE_TIMEOUT_S = 2.0
 MIN_TIMEOUT_S = 5.0
 """The stream notices a silent camera sooner than this, and can then tell why it is silent."""
-Result = TypeVar("Result")
-Arguments = TypeVarTuple("Arguments")
 log = logging.getLogger(__name__)
 
 
@@ -106,7 +104,7 @@ class UvcCamera:
             trigger_ordinal=self._captures,
         )
 
-    def _call(
+    def _call[*Arguments, Result](
         self, timeout_s: float, function: Callable[[*Arguments], Result], *arguments: *Arguments
     ) -> Result:
         name = self.device.name

@@ -34,7 +34,7 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
         except ValueError as error:
             warning = str(error)
         image = np.asarray(decode_jpeg(content, strict=False), np.uint8)
-    except (ImageReadError, ValueError):
+    except ImageReadError, ValueError:
         return None
     if "Corrupt JPEG" not in warning:
         return image

@@ -177,7 +177,7 @@ class Ledger:
             row.number: {k: text for k, text in enumerate(row.cells) if text} for row in sheet.rows
         }
 
-    def copy(self) -> "Ledger":
+    def copy(self) -> Ledger:
         """Return an independent ledger with the same open cells."""
         copied = Ledger(replace(self.sheet, rows=()), self.marks)
         copied.sheet = self.sheet

@@ -1,7 +1,5 @@
 """Reading of a table in the format that its content shows, and of CSV files."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Iterator, Sequence

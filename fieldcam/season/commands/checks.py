@@ -4,6 +4,8 @@ Each names its scan by tag and day, because a list can be checked from anywhere.
 locked until it is reopened. `tracking/editing.py` has the edits, and these commands store them.
 """
 
+from __future__ import annotations
+
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
@@ -79,7 +81,7 @@ def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
     return row
 
 
-def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
+def open_list(visit: OpenVisit, tag_id: int, day: date) -> EditableList:
     """Load a scan's list for an edit. This loads SciPy, so the UI thread must not call it."""
     from fieldcam.tracking.editing import EditableList
 
@@ -94,7 +96,7 @@ def open_list(visit: OpenVisit, tag_id: int, day: date) -> "EditableList":
 
 
 def store_list(
-    visit: OpenVisit, tag_id: int, edited: "EditableList", summary: str, *others: events.Event
+    visit: OpenVisit, tag_id: int, edited: EditableList, summary: str, *others: events.Event
 ) -> str:
     """Store an edited list with any other events of its command. `summary` names the change.
 
@@ -334,7 +336,7 @@ def format_numbers(rows: Sequence[ListedFruitlet]) -> str:
     return f"numbers {', '.join(others)} and {last}" if others else f"number {last}"
 
 
-def _open_current(visit: OpenVisit, shown: ShownList | Pick) -> "EditableList":
+def _open_current(visit: OpenVisit, shown: ShownList | Pick) -> EditableList:
     """Return a scan's list as it is now, or raise CommandRefusedError if it cannot be checked."""
     season = visit.now.season
     visit.check_not_exposing(shown.tag_id, shown.day)
@@ -346,7 +348,7 @@ def _open_current(visit: OpenVisit, shown: ShownList | Pick) -> "EditableList":
     return open_list(visit, shown.tag_id, shown.day)
 
 
-def _open_unchanged(visit: OpenVisit, shown: ShownList) -> "EditableList":
+def _open_unchanged(visit: OpenVisit, shown: ShownList) -> EditableList:
     """Return what `_open_current` does, or refuse if the list is not as it was shown."""
     editable = _open_current(visit, shown)
     if editable.listed.fingerprint != shown.listed.fingerprint:
@@ -354,9 +356,7 @@ def _open_unchanged(visit: OpenVisit, shown: ShownList) -> "EditableList":
     return editable
 
 
-def _store_confirmation(
-    visit: OpenVisit, shown: ShownList, edited: "EditableList"
-) -> CommandOutcome:
+def _store_confirmation(visit: OpenVisit, shown: ShownList, edited: EditableList) -> CommandOutcome:
     """Store a confirmed list, say what follows from it, and end the scan if it is today's."""
     listed = edited.listed
     name = cluster_name(shown.tag_id).capitalize()

@@ -5,7 +5,7 @@ The walk follows the camera by itself, so it may have moved on by the time that 
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Concatenate, ParamSpec, Self
+from typing import Concatenate, Self
 
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
@@ -14,7 +14,6 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal.season import Capture
 from fieldcam.types import EntryId
 
-_Params = ParamSpec("_Params")
 TOO_LATE = "Nothing was changed, because the walk had moved on. Check the screen and try again."
 
 
@@ -39,13 +38,13 @@ class CommandSubject:
         return cls.from_capture(state.tag_id, state.shown.capture if state.shown else None)
 
 
-def run_if_current(
+def run_if_current[**Params](
     visit: OpenVisit,
     subject: CommandSubject,
-    command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
+    command: Callable[Concatenate[OpenVisit, Params], str | CommandOutcome],
     /,
-    *args: _Params.args,
-    **kwargs: _Params.kwargs,
+    *args: Params.args,
+    **kwargs: Params.kwargs,
 ) -> str | CommandOutcome:
     """Run a command that was given about `subject`, and return its outcome.
 

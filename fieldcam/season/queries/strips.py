@@ -175,7 +175,7 @@ def _build_tile(visit: FruitletVisit, comparison: VisitComparison, field_mm: flo
             tile = Tile(image, Ring(outline, "", color, is_dashed=is_unsized), view.px_per_mm)
         except FileNotFoundError:
             notes.append("file missing")
-        except (OSError, ImageReadError):
+        except OSError, ImageReadError:
             notes.append("unreadable")
     if not row.refs and row.diameter_mm is None:
         notes.append(format_remark(row, comparison.listed))

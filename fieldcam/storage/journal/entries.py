@@ -9,7 +9,7 @@ from collections.abc import Hashable, Sequence
 from datetime import datetime
 from functools import cached_property, reduce
 from hashlib import sha256
-from typing import Annotated, Generic, TypeVar
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta
@@ -28,8 +28,6 @@ from fieldcam.storage.journal.old_formats import format2, format3
 from fieldcam.types import EntryId
 from fieldcam.types.serialization import dump_json, unpack_array
 from fieldcam.types.stored_lists import Id
-
-EventT = TypeVar("EventT", bound=Event, covariant=True)
 
 IMPORT_OPERATOR, REPROCESS_OPERATOR = "import", "reprocess"
 """The operator names that `import` and `reprocess` record."""
@@ -62,7 +60,7 @@ class Moment(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         check_year(self.at)
 
-    def seconds_since(self, earlier: "Moment") -> float | None:
+    def seconds_since(self, earlier: Moment) -> float | None:
         """Return the seconds since an earlier moment, or None if that time is unknown.
 
         Within one boot, the monotonic clock is used. Across boots there is only the wall clock, and
@@ -118,7 +116,7 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
         return self.logical_time, self.moment.at, self.id
 
     @cached_property
-    def by_subject(self) -> dict[Hashable, list["Statement[Event]"]]:
+    def by_subject(self) -> dict[Hashable, list[Statement[Event]]]:
         """The entry's events, grouped by their `subject`, such as a visit, a scan or a capture.
 
         A `Captured` event is filed under this entry's ID, which is the new capture's ID, so that
@@ -145,7 +143,7 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
         """Whether an operator wrote the entry, and not the import or reprocess command."""
         return self.operator not in (IMPORT_OPERATOR, REPROCESS_OPERATOR)
 
-    def has_seen(self, other: "Entry") -> bool:
+    def has_seen(self, other: Entry) -> bool:
         """Return whether this entry's device already had `other` when it wrote this entry.
 
         A device has all of its own earlier entries. For another device, `seen` gives the last
@@ -155,12 +153,12 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
             return self.seq > other.seq
         return self.seen.get(other.device, 0) >= other.seq
 
-    def is_concurrent(self, other: "Entry") -> bool:
+    def is_concurrent(self, other: Entry) -> bool:
         """Return whether two entries were each written without knowledge of the other."""
         return not (self.id == other.id or self.has_seen(other) or other.has_seen(self))
 
 
-class Statement(msgspec.Struct, Generic[EventT], frozen=True, eq=False):
+class Statement[EventT: Event](msgspec.Struct, frozen=True, eq=False):
     """An event together with its journal entry, which gives its author and its order."""
 
     event: EventT

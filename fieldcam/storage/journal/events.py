@@ -116,7 +116,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
         """Return the statement for a list of corrections, or "" if it is not worth listing."""
         return ""
 
-    def agrees_with(self, other: "Event") -> bool:
+    def agrees_with(self, other: Event) -> bool:
         """Return whether another crew's statement of the same fact is no conflict."""
         return self.describe() == other.describe()
 

@@ -15,7 +15,7 @@ from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, EventT, Moment, Statement
+from fieldcam.storage.journal.entries import Entry, Moment, Statement
 from fieldcam.storage.journal.events import Analyzed, Captured, Event
 from fieldcam.types import (
     TAG_SIZE_MM,
@@ -57,17 +57,17 @@ class Facts:
     statements: tuple[Statement[Event], ...] = ()
     conflicts: tuple[Conflict, ...] = ()
 
-    def select(self, kind: type[EventT]) -> list[Statement[EventT]]:
+    def select[EventT: Event](self, kind: type[EventT]) -> list[Statement[EventT]]:
         """Return the statements of one kind."""
         return [statement for statement in self.statements if isinstance(statement.event, kind)]  # type: ignore[misc]
 
-    def all(self, kind: type[EventT]) -> list[EventT]:
+    def all[EventT: Event](self, kind: type[EventT]) -> list[EventT]:
         """Return the events of one kind."""
         return [
             statement.event for statement in self.statements if isinstance(statement.event, kind)
         ]
 
-    def last(self, kind: type[EventT]) -> EventT | None:
+    def last[EventT: Event](self, kind: type[EventT]) -> EventT | None:
         """Return the latest event of one kind, or None if there is none."""
         return next(reversed(self.all(kind)), None)
 

@@ -61,7 +61,7 @@ class SigningKey:
         path = get_key_path(folder, device)
         try:
             key = cls(Ed25519PrivateKey.from_private_bytes(path.read_bytes()))
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return None
         except OSError as error:
             raise StorageError(
@@ -135,7 +135,7 @@ def find_signer(message: bytes, signature: str) -> EntryId | None:
         decoded = b64decode(signature, validate=True)
         key, device = _load_public_key(decoded[:_KEY_BYTES])
         key.verify(decoded[_KEY_BYTES:], message)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         return None
     return device
 

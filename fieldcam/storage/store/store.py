@@ -14,7 +14,7 @@ from functools import cached_property
 from pathlib import Path
 from socket import gethostname
 from time import sleep
-from typing import ParamSpec, Self, TypeVar
+from typing import Self
 
 from msgspec.structs import replace
 from sqlite_utils import Database
@@ -62,8 +62,6 @@ COMMIT_WAITS_S = (0.02, 0.1, 0.3)
 """The pauses after which a reader stops expecting a writer to finish its commit."""
 
 Clock = Callable[[], Moment]
-_Params = ParamSpec("_Params")
-_Result = TypeVar("_Result")
 
 
 def now() -> Moment:
@@ -254,9 +252,9 @@ class Store(StoreReader):
         """Return what the calling thread's open transaction has appended so far."""
         return [verified.entry for verified in self._pending.get(threading.get_ident(), ())]
 
-    def transact(
-        self, action: Callable[_Params, _Result], *args: _Params.args, **kwargs: _Params.kwargs
-    ) -> _Result:
+    def transact[**Params, Result](
+        self, action: Callable[Params, Result], *args: Params.args, **kwargs: Params.kwargs
+    ) -> Result:
         """Call `action`, store all that it appends or else nothing, and return its result.
 
         No other thread or process writes meanwhile. If the disk is full, the file that reserves
@@ -265,7 +263,7 @@ class Store(StoreReader):
         if threading.get_ident() in self._pending:
             return action(*args, **kwargs)
 
-        def run() -> _Result:
+        def run() -> Result:
             with self._write_lock, self._open_transaction():
                 return action(*args, **kwargs)
 
@@ -299,7 +297,7 @@ class Store(StoreReader):
                 os.truncate(self._log, log_bytes)
             raise
 
-    def _with_reserve(self, action: Callable[[], _Result]) -> _Result:
+    def _with_reserve[Result](self, action: Callable[[], Result]) -> Result:
         """Run an action; if the disk is full, free the reserved emergency space and retry once."""
         try:
             return action()

@@ -168,7 +168,7 @@ def explain_absence(target: str) -> RemoteError:
     """Return the error for a known remote that `locate_remotes` did not find."""
     try:
         os.listdir(target)  # noqa: PTH208 (`iterdir` may not read at once)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return RemoteUnreachableError("It does not exist.", PLUG_IN_HINT)
     except OSError as error:
         return RemoteError(f"Cannot read {target}: {error.strerror}.", UNPLUGGED_HINT)

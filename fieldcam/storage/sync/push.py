@@ -172,9 +172,7 @@ class _Batch(NamedTuple):
     log: LogFile | None
 
 
-def push_folder(
-    store: StoreReader, transport: Transport, target: str
-) -> Generator[PushProgress, None, None]:
+def push_folder(store: StoreReader, transport: Transport, target: str) -> Generator[PushProgress]:
     """Update a remote and read its receipts, yielding progress.
 
     An interrupted push resumes on the next call. Files pushed earlier are pushed again if they are

@@ -43,7 +43,7 @@ class Receipt(msgspec.Struct, frozen=True):
     """The paths of the retired devices' logs that arrived before their retirement."""
     form: int = RECEIPT_FORMAT
 
-    def is_older_than(self, other: "Receipt") -> bool:
+    def is_older_than(self, other: Receipt) -> bool:
         """Return whether the office wrote this receipt before another."""
         return bool(self.written_at and other.written_at and self.written_at < other.written_at)
 
@@ -70,7 +70,7 @@ def read_receipt(folder: Path, name: ReceiptName) -> Receipt:
         if find_signer(name.path.encode() + bytes(signed.receipt), signed.signature) != name.office:
             return Receipt(refused={"": "the receipt is not what the office signed"})
         receipt = msgspec.json.decode(signed.receipt, type=Receipt)
-    except (InputError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except InputError, msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return Receipt(refused={"": "the office's receipt is unsigned or cannot be read"})
     if receipt.form > RECEIPT_FORMAT:
         newer = "the office has a newer version of fieldcam; update fieldcam on this machine"
@@ -89,7 +89,7 @@ def load_newest_receipts(data: Path) -> dict[str, Receipt]:
     """Return the newest receipt of each path that this folder has ever seen on any remote."""
     try:
         return msgspec.json.decode((data / _NEWEST_FILE).read_bytes(), type=dict[str, Receipt])
-    except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+    except OSError, msgspec.DecodeError, UnicodeDecodeError:
         return {}
 
 
@@ -261,7 +261,7 @@ def _read_state(path: Path) -> RemoteState | None:
     """Read a remote's saved state, or return None if the file is missing or invalid."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=RemoteState)
-    except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+    except OSError, msgspec.DecodeError, UnicodeDecodeError:
         return None
 
 

@@ -12,7 +12,7 @@ from functools import cache
 from itertools import chain, islice
 from pathlib import Path, PurePath
 from time import time
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 from uuid import uuid4
 
 from fieldcam._util import system
@@ -43,7 +43,6 @@ from fieldcam.storage.sync.layout import (
 )
 
 PARALLEL_TRANSFERS = 4
-Item = TypeVar("Item")
 MAX_FILES = 5_000_000
 """The limit per remote. A season of ten crews has about 300,000 files."""
 STALE_TEMP_FILE_S = 24 * 3600.0
@@ -105,7 +104,7 @@ def transfer_in_parallel(transfer: Callable[[str], bool], paths: Sequence[str]) 
             pool.shutdown(cancel_futures=True)
 
 
-class Prefetcher(Iterator[Item], Generic[Item]):
+class Prefetcher[Item](Iterator[Item]):
     """An iterator whose items can be computed in advance during idle time."""
 
     def __init__(self, items: Iterator[Item], capacity: int) -> None:

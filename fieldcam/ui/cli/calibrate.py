@@ -318,7 +318,7 @@ def _read_warnings(path: Path) -> list[str]:
     report = (path if path.is_dir() else path.parent) / REPORT_NAME
     try:
         return msgspec.json.decode(report.read_bytes(), type=_Report).warnings
-    except (OSError, msgspec.DecodeError):  # Another program's calibration has no such report.
+    except OSError, msgspec.DecodeError:  # Another program's calibration has no such report.
         return []
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from shutil import get_terminal_size
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from fieldcam._util import system
 from fieldcam._util.text import format_count, format_time_left, sanitize
@@ -14,7 +14,6 @@ from fieldcam.errors import OutputError
 
 PROGRESS_LINES = 10
 """The number of progress lines printed when stderr is not a terminal."""
-Item = TypeVar("Item")
 _open_bars: list[object] = []
 
 
@@ -95,7 +94,7 @@ def _sanitize_lines(text: str) -> str:
     return "\n".join(map(sanitize, text.split("\n")))
 
 
-def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
+def show_progress[Item](items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
     """Yield items while showing progress on stderr. `noun` names one, such as "cluster"."""
     with open_progress(noun) as update:
         if total:
@@ -105,7 +104,7 @@ def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item
             yield item
 
 
-def show_analysis_progress(items: Iterable[Item], total: int) -> Iterator[Item]:
+def show_analysis_progress[Item](items: Iterable[Item], total: int) -> Iterator[Item]:
     """Show the progress of analyzing captures, announcing the slow start first."""
     narrate(
         f"Analyzing {format_count(total, 'photo')}. The first takes longer while the networks load."

@@ -1,7 +1,5 @@
 """`fieldcam forecast`: growth rates and predicted fruit set."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from datetime import date

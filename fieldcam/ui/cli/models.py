@@ -1,7 +1,5 @@
 """`fieldcam models`: listing, verifying and adding networks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

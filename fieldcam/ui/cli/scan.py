@@ -76,7 +76,7 @@ def scan(
         _write_overlay(overlay, scans, PHONE_NOTICE if phone else notices[-1])
 
 
-def _format_scan(found: "fieldcam.Scan") -> Iterator[str]:
+def _format_scan(found: fieldcam.Scan) -> Iterator[str]:
     document = found.to_dict()
     yield f"Tag {document['tag']}, {format_count(document['views'], 'photo')}:"
     for fruitlet in document["fruitlets"]:
@@ -91,7 +91,7 @@ def _format_scan(found: "fieldcam.Scan") -> Iterator[str]:
     yield ""
 
 
-def _write_overlay(path: Path, scans: Sequence["fieldcam.Scan"], footnote: str) -> None:
+def _write_overlay(path: Path, scans: Sequence[fieldcam.Scan], footnote: str) -> None:
     from fieldcam.formats.images import write_png
 
     drawn = (scan.overlay(footnote) for scan in scans[:MAX_OVERLAYS])

@@ -1,7 +1,5 @@
 """`fieldcam systemd`: installing and removing the units that run fieldcam automatically."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -18,12 +18,12 @@ from pathlib import Path
 from threading import Lock
 from time import monotonic
 from types import FrameType
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import textual.screen
 from rich.console import RenderableType
 from textual._compositor import ChopsUpdate
-from textual.app import App, ReturnType
+from textual.app import App
 from textual.binding import Binding
 from textual.content import Content
 from textual.dom import DOMNode
@@ -64,7 +64,6 @@ REPEAT_S = 0.8
 """A button that repeats within this time has bounced or is held. X11 auto-repeats after 0.66 s."""
 STALL_POLL_S = 0.25
 DEFAULT_APPEARANCE = Appearance()
-Result = TypeVar("Result")
 # After a redraw, Textual's timer is idle for up to two periods. At its default rate of 60 Hz, a key
 # that follows a live frame would wait 33 ms.
 textual.screen.UPDATE_PERIOD = 1 / 120  # type: ignore[misc]
@@ -80,7 +79,7 @@ class Dropped(Message):
     text: str
 
 
-class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
+class OrderedKeysApp[Result](App[Result]):
     """An app in which each key waits until the previous one has taken effect.
 
     Textual would send a whole burst of keys, as from a slow connection, to the widget that had the
@@ -185,7 +184,7 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
                 await self._process_next_key()
 
 
-class BaseApp(OrderedKeysApp[Result], Generic[Result]):
+class BaseApp[Result](OrderedKeysApp[Result]):
     """An app with fieldcam's look, which can be asked to exit at any time, even before it runs."""
 
     TITLE = "fieldcam"
@@ -385,7 +384,7 @@ def exit_on_signals(app: BaseApp[Any]) -> Iterator[None]:
         raise SignalInterrupt(received[0])
 
 
-def run_to_answer(app: BaseApp[Result]) -> Result | None:
+def run_to_answer[Result](app: BaseApp[Result]) -> Result | None:
     """Run an app and return its result, or None if the user quit.
 
     Raise SignalInterrupt on a signal and RuntimeError if the app crashed.

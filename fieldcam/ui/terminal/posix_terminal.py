@@ -179,5 +179,5 @@ class TerminalDriver(LinuxDriver):
         """
         try:
             super().run_input_thread()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             os.kill(os.getpid(), system.HANGUP)

@@ -33,7 +33,7 @@ class KeyBurst:
         """Whether it contains a decimal number."""
         return _DECIMAL.search(self.text) is not None
 
-    def extend(self, key: str, character: str | None, time_s: float) -> "KeyBurst":
+    def extend(self, key: str, character: str | None, time_s: float) -> KeyBurst:
         """Add a key to this burst or to a new one, and return the burst that has it."""
         is_late = time_s - self.last_s > BURST_GAP_S
         is_terminator = key in TERMINATORS or (

@@ -24,7 +24,7 @@ HISS = struct.pack(f"<{RATE_HZ}h", *Random(0).choices(range(-2, 3), k=RATE_HZ))
 """Noise at -87 dB. Some headsets also go to sleep on digital silence."""
 
 
-def stream_samples(sounds: list[bytes]) -> Generator[bytes, int, None]:
+def stream_samples(sounds: list[bytes]) -> Generator[bytes, int]:
     """Yield as many frames as are sent: of the first of `sounds`, which it removes, or hiss."""
     frames = yield b""
     played = 0

@@ -24,8 +24,8 @@ class Prompt:
     """A question, with what each answer does by its label."""
 
     band: Band
-    choices: Mapping[str, "Run | Prompt"] = field(default_factory=dict)
-    main: Mapping[str, "Run | Prompt"] = field(default_factory=dict)
+    choices: Mapping[str, Run | Prompt] = field(default_factory=dict)
+    main: Mapping[str, Run | Prompt] = field(default_factory=dict)
     """The answers that get the large buttons."""
     about: Hashable = None
     """What tells it from another question, if it is built anew for each update."""

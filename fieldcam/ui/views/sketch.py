@@ -4,8 +4,6 @@ A sketch says what to show. A front end draws it in pixels, in cells or as a dia
 rings and labels are those of `fieldcam.report.photos`, and its image is the rectified left one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product

@@ -8,7 +8,7 @@ import secrets
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from fieldcam.report.canvas import Point
 from fieldcam.report.growth_warnings import format_day
@@ -48,7 +48,6 @@ TAP_SLACK_PX = 6.0
 MAX_FREQUENT = 4
 """More buttons would need a second line, at the photo's expense."""
 MORE_BAND = Band(Tone.PLAIN, "○ MORE", "")
-_Value = TypeVar("_Value")
 
 
 class PageSource(Protocol):
@@ -76,11 +75,11 @@ class PageSource(Protocol):
         """Replace the notice."""
 
 
-class _Registry(Generic[_Value]):
+class _Registry[Value]:
     """Values under random names, each of which lasts while every update adds its key again."""
 
     def __init__(self) -> None:
-        self.values: dict[str, _Value] = {}
+        self.values: dict[str, Value] = {}
         self._names: dict[Hashable, str] = {}
         self._previous: dict[Hashable, str] = {}
 
@@ -89,7 +88,7 @@ class _Registry(Generic[_Value]):
         self._names = {}
         self.values = {}
 
-    def add(self, key: Hashable, value: _Value) -> str:
+    def add(self, key: Hashable, value: Value) -> str:
         """Return the name for a key. A key of the previous update keeps its name."""
         name = self._names[key] = self._previous.get(key) or secrets.token_hex(6)
         self.values[name] = value

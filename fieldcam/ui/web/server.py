@@ -285,7 +285,7 @@ class ViewfinderServer:
         """Draw a picture in a worker thread, and return it as a JPEG, or None if that fails."""
         try:
             return await asyncio.to_thread(lambda: encode_jpeg(render(), quality))
-        except (OSError, ImageReadError):
+        except OSError, ImageReadError:
             return None
         except Exception as error:  # The band and the buttons work without the picture.
             self._report_bug(error)

@@ -98,7 +98,7 @@ class _TrackSet:
         competing_odds = odds @ shares_view
         return np.asarray(np.triu(odds / (1 + competing_odds + competing_odds.T - odds)))
 
-    def join(self, rank: int = 0) -> "_TrackSet":
+    def join(self, rank: int = 0) -> _TrackSet:
         """Join the likeliest pair, or the next likeliest, and update all spheres (Kalman 1960)."""
         pair = np.argsort(-self.probabilities, axis=None, kind="stable")[rank]
         kept, joined = divmod(int(pair), len(self.tracks))
@@ -115,7 +115,7 @@ class _TrackSet:
         covariance = np.delete(np.delete(self.covariance - gain @ with_gap.T, other, 0), other, 1)
         return _TrackSet(tracks, embeddings, np.delete(spheres, joined, 0), covariance)
 
-    def join_confident_pairs(self) -> "_TrackSet":
+    def join_confident_pairs(self) -> _TrackSet:
         """Join the likeliest pair for as long as one is probable enough."""
         state = self
         while state.probabilities.max() >= MIN_PROBABILITY:

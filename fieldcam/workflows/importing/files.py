@@ -48,7 +48,7 @@ class Video:
     info: VideoInfo
     sha256: str
 
-    def continues(self, previous: "Video") -> bool:
+    def continues(self, previous: Video) -> bool:
         """Return whether it may be the next part of one recording, as far as the files say."""
         start = self.info.recorded_at
         earlier_start = previous.info.recorded_at

@@ -7,25 +7,21 @@ cores busy. The results are used in the order of the videos, whatever the number
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from queue import SimpleQueue
-from typing import Generic, TypeVar
-
-_Worker = TypeVar("_Worker")
-_Result = TypeVar("_Result")
 
 
-class WorkerPool(Generic[_Worker]):
+class WorkerPool[Worker]:
     """Threads that run tasks in order, and lend each task one of some workers."""
 
-    def __init__(self, workers: Sequence[_Worker]) -> None:
+    def __init__(self, workers: Sequence[Worker]) -> None:
         self._threads = ThreadPoolExecutor(len(workers))
-        self._free = SimpleQueue[_Worker]()
+        self._free = SimpleQueue[Worker]()
         for worker in workers:
             self._free.put(worker)
 
-    def submit(self, task: Callable[[_Worker], _Result]) -> Future[_Result]:
+    def submit[Result](self, task: Callable[[Worker], Result]) -> Future[Result]:
         """Queue a task, which gets a worker that no other is using."""
 
-        def run() -> _Result:
+        def run() -> Result:
             worker = self._free.get()
             try:
                 return task(worker)

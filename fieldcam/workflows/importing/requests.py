@@ -115,7 +115,7 @@ class HoldReason:
     conflicts: tuple[ImportConflict, ...] = ()
     can_override: bool = True
 
-    def has_same_cause(self, other: "HoldReason") -> bool:
+    def has_same_cause(self, other: HoldReason) -> bool:
         """Return whether two hold reasons are similar enough for one answer to resolve both."""
         conflicts = {HoldCode.OTHER_DAY, HoldCode.OTHER_CLUSTER}
         return self.kind is other.kind or conflicts >= {self.kind, other.kind}

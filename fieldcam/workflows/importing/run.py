@@ -10,7 +10,6 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 from threading import Event
-from typing import TypeVar
 
 from fieldcam._util.cores import allocate_import
 from fieldcam._util.limits import CALIBRATION, read_untrusted
@@ -73,7 +72,6 @@ from fieldcam.workflows.importing.withdrawal import (
     withdraw_bare_answers,
 )
 
-_Result = TypeVar("_Result")
 _PendingRead = tuple[list[VideoContents], dict[NewPass, Future[NewPass]]]
 """What each part of a recording shows, and the analysis of each of its passes."""
 POLL_S = 0.25
@@ -470,13 +468,13 @@ class _ImportJob:
         self._validator.add(analyzed)
         self._show_progress()
 
-    def _wait_for_worker(self, future: Future[_Result]) -> _Result:
+    def _wait_for_worker[Result](self, future: Future[Result]) -> Result:
         while not wait([future], POLL_S).done:
             if self._is_stopped.is_set():
                 raise CancelledError
         return future.result()
 
-    def _wait(self, future: Future[_Result]) -> _Result:
+    def _wait[Result](self, future: Future[Result]) -> Result:
         while not wait([future], POLL_S).done:
             self._show_progress()
         return future.result()

@@ -34,7 +34,7 @@ class _Cell:
     is_blank: bool = False
 
     @classmethod
-    def from_entry(cls, entry: events.CaliperEntry) -> "_Cell":
+    def from_entry(cls, entry: events.CaliperEntry) -> _Cell:
         if isinstance(entry, events.Missing):
             return cls(None, entry.answer, entry.is_blank)
         assert isinstance(entry, events.Calipered)

@@ -220,7 +220,7 @@ class Validator:
             if stored.tag_id == new.tag_id and gone.isdisjoint(stored.captures)
         ]
 
-    def _check_placement(self, new: NewPass) -> Iterator["_Violation"]:
+    def _check_placement(self, new: NewPass) -> Iterator[_Violation]:
         """Yield the problems with a pass's date, its block, or replacing its earlier import."""
         if self.request.block is None:
             return
@@ -308,7 +308,7 @@ class Validator:
 
     def _list_contradictions(
         self, new: NewPass, others: Sequence[NewPass | StoredPass]
-    ) -> list["_Violation"]:
+    ) -> list[_Violation]:
         violations: list[_Violation] = []
         for other in others:
             is_same_scan = (other.block, other.day) == (new.block, new.day)
@@ -338,7 +338,7 @@ class Validator:
         return violations
 
     def _apply_violations(
-        self, new: NewPass, decision: Decision, violations: Sequence["_Violation"]
+        self, new: NewPass, decision: Decision, violations: Sequence[_Violation]
     ) -> Decision:
         """Hold a pass back for its first violation that the user has not overridden or forced."""
         for kind, text, conflict in violations:

@@ -21,7 +21,7 @@ class ListSummary:
     """In ascending order, because a new list may number its fruit differently."""
 
     @classmethod
-    def of(cls, listed: FruitletList) -> "ListSummary":
+    def of(cls, listed: FruitletList) -> ListSummary:
         """Return the summary of a list."""
         if listed.outcome is ScanOutcome.UNKNOWN:
             return cls()

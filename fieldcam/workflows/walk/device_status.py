@@ -120,5 +120,5 @@ def _read_attribute(path: Path) -> str:
     """Read a sysfs attribute in lowercase, or return an empty string if it is missing."""
     try:
         return path.read_text(encoding="ascii").strip().lower()
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return ""

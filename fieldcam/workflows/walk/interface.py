@@ -1,7 +1,7 @@
 """The interface between the screens and a walk. Requests return at once, and get messages."""
 
 from collections.abc import Callable
-from typing import Concatenate, ParamSpec, Protocol
+from typing import Concatenate, Protocol
 
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.checks import Pick
@@ -9,17 +9,15 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import EntryId
 from fieldcam.types.results import PointPx, SpanPx
 
-_Params = ParamSpec("_Params")
-
 
 class Walk(Protocol):
     """A running walk, which `LiveWalk` implements."""
 
-    def do(
+    def do[**Params](
         self,
-        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
-        *args: _Params.args,
-        **kwargs: _Params.kwargs,
+        command: Callable[Concatenate[OpenVisit, Params], str | CommandOutcome],
+        *args: Params.args,
+        **kwargs: Params.kwargs,
     ) -> None:
         """Queue one of `season/commands/`, to be called with the open visit and these arguments.
 

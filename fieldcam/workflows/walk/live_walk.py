@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from queue import SimpleQueue
-from typing import Concatenate, ParamSpec
+from typing import Concatenate
 
 from fieldcam._util import system
 from fieldcam._util.cores import count_walk_threads
@@ -61,7 +61,6 @@ from fieldcam.workflows.walk.results import AnalysisQueue, AnalysisWorker
 from fieldcam.workflows.walk.setup import WalkSetup
 from fieldcam.workflows.walk.shutter import CLOSE_TIMEOUT_S, Shutter
 
-_Params = ParamSpec("_Params")
 _FILED = events.CaliperEntry | events.CalipersFinished | events.Counted | events.Skipped
 """What a command can add to a scan."""
 
@@ -163,11 +162,11 @@ class LiveWalk:
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
 
-    def do(
+    def do[**Params](
         self,
-        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
-        *args: _Params.args,
-        **kwargs: _Params.kwargs,
+        command: Callable[Concatenate[OpenVisit, Params], str | CommandOutcome],
+        *args: Params.args,
+        **kwargs: Params.kwargs,
     ) -> None:
         """Queue one of the commands in `season/commands/`, with its arguments."""
         self._submit(partial(self._run_command, lambda: command(self._visit, *args, **kwargs)))

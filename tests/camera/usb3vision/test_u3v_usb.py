@@ -1,7 +1,5 @@
 """Cameras over pyusb: discovery, claiming, zero-copy reads and error mapping."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import re

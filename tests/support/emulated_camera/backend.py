@@ -4,8 +4,6 @@ It raises the same errors as pyusb over libusb: each has an errno, and a read wi
 USBTimeoutError.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -1,7 +1,5 @@
 """The pending and completed URBs of one open device file."""
 
-from __future__ import annotations
-
 import errno
 import struct
 from collections import deque

@@ -1,7 +1,5 @@
 """A USB device as a host controller sees it: endpoint 0 and bulk endpoints."""
 
-from __future__ import annotations
-
 import struct
 from dataclasses import dataclass
 from enum import IntEnum

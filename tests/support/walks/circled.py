@@ -99,6 +99,6 @@ class Crew:
     def list_known_days(self) -> list[int]:
         return [(day - FIRST_DAY).days for day in self.walk.season.load_lists(TAG).by_day]
 
-    def sync(self, other: "Crew") -> None:
+    def sync(self, other: Crew) -> None:
         send_all(self.walk.store, other.walk.store)
         send_all(other.walk.store, self.walk.store)

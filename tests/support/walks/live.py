@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from queue import Queue
 from threading import Lock
-from typing import Self, TypeVar
+from typing import Self
 
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import CameraUnpluggedError
@@ -44,7 +44,6 @@ from support.requests import SHOOT, Request
 from support.walks.stored import NEAR_TAG, NEIGHBOR_PX, StoredWalk, raw_pair, small_store
 
 PATIENCE_S = 60.0
-_Event = TypeVar("_Event", bound=Message)
 
 
 class ScriptedCamera:
@@ -182,7 +181,7 @@ class EventRecorder:
     def __call__(self, event: Message) -> None:
         self._queue.put(event)
 
-    def next(self, kind: type[_Event]) -> _Event:
+    def next[Expected: Message](self, kind: type[Expected]) -> Expected:
         """Return the next event of the given kind, keeping earlier ones in `events`."""
         while True:
             event = self._queue.get(timeout=PATIENCE_S)
@@ -244,9 +243,9 @@ class WalkHarness:
     def send(self, request: Request) -> None:
         request.send(self.live)
 
-    def after(
-        self, command: Request | Callable[[], None], kind: type[_Event]
-    ) -> tuple[_Event, WalkState]:
+    def after[Expected: Message](
+        self, command: Request | Callable[[], None], kind: type[Expected]
+    ) -> tuple[Expected, WalkState]:
         """Send a command; return the first event of the given kind and the state after it."""
         if callable(command):
             command()

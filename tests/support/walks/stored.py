@@ -10,11 +10,12 @@ from typing import Any
 
 import numpy as np
 
-from fieldcam.storage.journal.entries import EventT, Moment
+from fieldcam.storage.journal.entries import Moment
 from fieldcam.storage.journal.events import (
     Analyzed,
     BlockCreated,
     Captured,
+    Event,
     Exclusion,
     Kept,
     PassExcluded,
@@ -159,7 +160,7 @@ def select(store: StoreReader, sql: str, *parameters: object) -> list[tuple[Any,
     return [tuple(row.values()) for row in store.journal.query(sql, *parameters)]
 
 
-def list_events(season: Season, kind: type[EventT]) -> list[EventT]:
+def list_events[EventT: Event](season: Season, kind: type[EventT]) -> list[EventT]:
     """Return a block's events of one kind that were not undone, oldest first."""
     return [event for entry in season.entries for event in entry.events if isinstance(event, kind)]
 

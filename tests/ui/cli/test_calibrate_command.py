@@ -1,7 +1,5 @@
 """`fieldcam calibrate` turns image files or live captures into readable calibrations."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime

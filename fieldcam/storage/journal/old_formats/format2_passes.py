@@ -6,7 +6,6 @@ keeps its ID and its pixels here, so the numbers and corrections that name it ke
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TypeVar
 
 import msgspec
 import numpy as np
@@ -22,8 +21,6 @@ from fieldcam.types.pass_results import (
 )
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM, Vector
 from fieldcam.types.serialization import EncodedResult
-
-_Key = TypeVar("_Key")
 
 
 class _Fit(msgspec.Struct):
@@ -43,17 +40,17 @@ class _OldResult(msgspec.Struct):
     joint_fit: _Fit | None = None
 
 
-def convert_old_pass(results: Mapping[_Key, EncodedResult]) -> dict[_Key, FittedView]:
+def convert_old_pass[Key](results: Mapping[Key, EncodedResult]) -> dict[Key, FittedView]:
     """Return the views of a pass as parts of one result, or of one for each time it was fitted.
 
     Raises:
         msgspec.DecodeError: If a fit is malformed.
     """
-    fits: dict[str | None, dict[_Key, _OldResult]] = {}
+    fits: dict[str | None, dict[Key, _OldResult]] = {}
     for key, result in results.items():
         old = msgspec.json.decode(result.content, type=_OldResult)
         fits.setdefault(old.joint_fit.id if old.joint_fit else None, {})[key] = old
-    parts: dict[_Key, FittedView] = {}
+    parts: dict[Key, FittedView] = {}
     for old_results in fits.values():
         whole = _convert_fit([(results[key], old) for key, old in old_results.items()])
         parts |= {key: FittedView(whole, index) for index, key in enumerate(old_results)}

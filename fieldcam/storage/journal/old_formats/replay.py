@@ -4,6 +4,8 @@ A list that this version stores holds the effects of those that its author had, 
 replay.
 """
 
+from __future__ import annotations
+
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -12,7 +14,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.entries import Entry, EventT, Statement
+from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.events import Event
 from fieldcam.storage.journal.old_formats import format2, format3
 from fieldcam.storage.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import ScanInput, View, find_refs
@@ -147,7 +150,7 @@ def restore_scan(
     return dataclasses.replace(editable.scan, disagreement=current.disagreement)
 
 
-def _relink(editable: "EditableList") -> "EditableList":
+def _relink(editable: EditableList) -> EditableList:
     """Propose a list's links again, as the earlier versions did after every correction."""
     if not editable.scan.is_touched:
         return editable
@@ -217,7 +220,7 @@ def _iter_row_entries(
 ) -> Iterator[_RowEntry]:
     """Yield a scan's old matches, sizes and answers, without those that `holder`'s list holds."""
 
-    def select(facts: Facts, kind: type[EventT]) -> list[EventT]:
+    def select[EventT: Event](facts: Facts, kind: type[EventT]) -> list[EventT]:
         return [k.event for k in facts.select(kind) if not (holder and holder.has_seen(k.entry))]
 
     numbers = [event for view in scan.views for event in select(view.facts, format2.Numbered)]
@@ -266,7 +269,7 @@ def _list_taps(scan: Scan) -> list[events.CaptureEvent]:
     return [stated.event for stated in sorted(taps, key=lambda stated: stated.entry.order)]
 
 
-def _apply_tap(editable: "EditableList", tap: events.CaptureEvent) -> "EditableList":
+def _apply_tap(editable: EditableList, tap: events.CaptureEvent) -> EditableList:
     """Take the fruit that a person tapped off a list, or put it on."""
     if isinstance(tap, format2.Outlined):
         x, y = tap.warp.invert(tap.detection.center_px)
@@ -287,7 +290,7 @@ def _apply_tap(editable: "EditableList", tap: events.CaptureEvent) -> "EditableL
 
 
 def _find_rows(
-    editable: "EditableList", entry: _RowEntry
+    editable: EditableList, entry: _RowEntry
 ) -> tuple[ListedFruitlet | None, ListedFruitlet | None]:
     """Return the row whose photos show an entry's fruit, and the earlier one that it names."""
     listed = editable.listed
@@ -302,7 +305,7 @@ def _find_rows(
     return shown, earlier
 
 
-def _apply_entry(editable: "EditableList", entry: _RowEntry) -> "EditableList":
+def _apply_entry(editable: EditableList, entry: _RowEntry) -> EditableList:
     """Give the row that an entry names its match, and its size or answer."""
     listed = editable.listed
     shown, earlier = _find_rows(editable, entry)
@@ -329,7 +332,7 @@ def _apply_entry(editable: "EditableList", entry: _RowEntry) -> "EditableList":
     return _change(editable, number, **size, source=SizeSource.CALIPERS, is_circled=False)
 
 
-def _keep_stored_links(editable: "EditableList", numbered: dict[int, Pixels]) -> "EditableList":
+def _keep_stored_links(editable: EditableList, numbered: dict[int, Pixels]) -> EditableList:
     """Give rows the earlier fruitlets that format 2 stored for them, where the tracker differs."""
     guesses = {}
     for number, pixels in numbered.items():
@@ -348,11 +351,11 @@ def _is_added(row: ListedFruitlet, number: int) -> bool:
 
 
 def _apply_match(
-    editable: "EditableList",
+    editable: EditableList,
     entry: _RowEntry,
     shown: ListedFruitlet,
     earlier: ListedFruitlet | None,
-) -> "EditableList":
+) -> EditableList:
     """Link a photographed row to an earlier fruitlet, or give a new one its number."""
     if earlier is not None:
         is_settled = earlier is shown and not shown.is_uncertain
@@ -371,7 +374,7 @@ def _apply_match(
     return editable.store(replace(draft, rows=tuple(swapped)))
 
 
-def _change(editable: "EditableList", number: int, **fields: object) -> "EditableList":
+def _change(editable: EditableList, number: int, **fields: object) -> EditableList:
     draft = editable.draft
     rows = (replace(row, **fields) if row.number == number else row for row in draft.rows)
     return editable.store(replace(draft, rows=tuple(rows)))

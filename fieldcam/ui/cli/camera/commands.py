@@ -1,7 +1,5 @@
 """The `fieldcam camera` group, with its `list` and `rule` commands."""
 
-from __future__ import annotations
-
 from fieldcam._util.command_line import Json, create_group
 from fieldcam._util.paths import find_bundled_folder
 from fieldcam.ui.cli.camera import features, grab, probe

@@ -1,7 +1,5 @@
 """`fieldcam camera probe`: a diagnostic report on USB cameras, as text, JSON or a zip."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from pathlib import Path

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import ClassVar, Generic, Literal, TypeVar
+from typing import ClassVar, Literal
 
 from textual.app import App, ComposeResult
 from textual.await_complete import AwaitComplete
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 from textual.events import Key
-from textual.screen import ModalScreen, ScreenResultType
+from textual.screen import ModalScreen
 from textual.widgets import Input, Label, OptionList
 from textual.widgets.option_list import Option
 
@@ -20,10 +20,9 @@ from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, titled
 InputKind = Literal["text", "integer", "number"]
 MAX_NOTE_CHARS = 200
 """The maximum length of a note."""
-Answer = TypeVar("Answer")
 
 
-class Dialog(ModalScreen[ScreenResultType]):
+class Dialog[Answer](ModalScreen[Answer]):
     """A modal dialog that is dismissed only once, however quickly input arrives.
 
     A second dismissal would make Textual close the screen below.
@@ -42,14 +41,14 @@ class Dialog(ModalScreen[ScreenResultType]):
         """Yield the widgets inside the dialog's box."""
         return ()
 
-    def dismiss(self, result: ScreenResultType | None = None) -> AwaitComplete:
+    def dismiss(self, result: Answer | None = None) -> AwaitComplete:
         """Close the dialog with a result, ignoring any later call."""
         if self.app.screen is not self:
             return AwaitComplete()
         return super().dismiss(result)
 
 
-class PromptDialog(Dialog[ScreenResultType | None], Generic[ScreenResultType]):
+class PromptDialog[Answer](Dialog[Answer | None]):
     """A dialog that Escape cancels with the result None."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss", "Back")]
@@ -148,7 +147,7 @@ class PresetDialog(TextDialog):
         custom_hint = "Or type your own (begin with a space if it starts with a digit):"
         super().__init__("\n".join((question, *lines, custom_hint)))
 
-    def get_cached(self, app: App[object]) -> "PresetDialog":
+    def get_cached(self, app: App[object]) -> PresetDialog:
         """Return the app's cached copy of this dialog, which opens twice as fast."""
         if not app.is_screen_installed(self._question):
             app.install_screen(self, self._question)
@@ -192,7 +191,7 @@ class Field:
     """A validator that raises InputError, called when the field loses focus."""
 
 
-class FormDialog(PromptDialog[Answer]):
+class FormDialog[Answer](PromptDialog[Answer]):
     """A form in which Enter moves to the next field and submits from the last."""
 
     BINDINGS: ClassVar[list[BindingType]] = [

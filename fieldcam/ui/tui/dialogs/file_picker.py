@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -14,8 +14,6 @@ from fieldcam.errors import InputError
 from fieldcam.ui.tui.dialogs.answers import parse_path
 from fieldcam.ui.tui.dialogs.basic import MAX_NOTE_CHARS, PromptDialog
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText
-
-Answer = TypeVar("Answer")
 
 
 class FolderTree(DirectoryTree):
@@ -37,7 +35,7 @@ class FolderTree(DirectoryTree):
         return [path for path in seen if path.is_dir() or path.suffix.lower() in self._suffixes]
 
 
-class FileDialog(PromptDialog[Answer]):
+class FileDialog[Answer](PromptDialog[Answer]):
     """A file dialog in which Enter selects a file or opens a folder."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -109,7 +107,7 @@ class FileDialog(PromptDialog[Answer]):
         folders.focus()
 
 
-class FolderDialog(FileDialog[Answer]):
+class FolderDialog[Answer](FileDialog[Answer]):
     """A folder dialog in which Enter selects a folder and Right expands it."""
 
     keys = "Down, arrows: choose   Right: expand   Backspace: parent folder"

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from datetime import date
 from functools import partial
-from typing import ClassVar, Concatenate, ParamSpec, TypeVar, cast
+from typing import ClassVar, Concatenate, cast
 
 from textual.app import ComposeResult
 from textual.containers import Vertical
@@ -28,8 +28,6 @@ from fieldcam.ui.views.presets import SKIP_REASONS
 from fieldcam.ui.views.walk_text import format_skip_question, name_place
 from fieldcam.workflows.walk.interface import Walk
 
-_Found = TypeVar("_Found")
-_Params = ParamSpec("_Params")
 MIN_SIZE = (80, 24)
 """The minimum number of columns and rows."""
 
@@ -102,14 +100,14 @@ class FullScreen(Screen[None]):
             line.update(notice.text)
             line.set_class(notice.bad, "-bad")
 
-    def load_in_background(
-        self, load: Callable[[], _Found], show: Callable[[_Found], None], group: str = "store"
+    def load_in_background[Found](
+        self, load: Callable[[], Found], show: Callable[[Found], None], group: str = "store"
     ) -> None:
         """Call `load` in a worker thread, in place of its group's last, and `show` the result."""
         task = partial(self._load, load, show)
         self.run_worker(task, "load", group, "load", False, exclusive=True, thread=True)
 
-    def _load(self, load: Callable[[], _Found], show: Callable[[_Found], None]) -> None:
+    def _load[Found](self, load: Callable[[], Found], show: Callable[[Found], None]) -> None:
         try:
             found = load()
         except (FieldcamError, OSError) as error:
@@ -209,11 +207,11 @@ class RoutePage(Page):
         """Move to the next cluster on the route if `by` is 1, or the previous if it is -1."""
         self.walk.do(navigation.step, by)
 
-    def send(
+    def send[**Params](
         self,
-        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
-        *args: _Params.args,
-        **kwargs: _Params.kwargs,
+        command: Callable[Concatenate[OpenVisit, Params], str | CommandOutcome],
+        *args: Params.args,
+        **kwargs: Params.kwargs,
     ) -> None:
         """Queue a command about the current cluster."""
         if self.follows_camera and self.state is not None:

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVarTuple
 
 from fieldcam._util import system
 from fieldcam._util.crash_log import log_internal_error
@@ -10,10 +9,10 @@ from fieldcam._util.subprocesses import run_task
 from fieldcam.errors import FieldcamError
 from fieldcam.ui.views.notices import Notice
 
-Arguments = TypeVarTuple("Arguments")
 
-
-def publish_report(write: Callable[[*Arguments], Path], *arguments: *Arguments) -> Notice:
+def publish_report[*Arguments](
+    write: Callable[[*Arguments], Path], *arguments: *Arguments
+) -> Notice:
     """Call `write`, open the file that it returns, and describe the outcome. This takes seconds.
 
     It runs in a subprocess, which keeps matplotlib out of the app.

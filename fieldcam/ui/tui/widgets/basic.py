@@ -95,7 +95,7 @@ class Table(DataTable[Text], can_focus=False):
     class Clicked(Message):
         """The message that a row was clicked."""
 
-        def __init__(self, table: "Table", row: int) -> None:
+        def __init__(self, table: Table, row: int) -> None:
             super().__init__()
             self.table = table
             self.row = row

@@ -82,7 +82,7 @@ class PairSheet:
                     if side.sketch is not None:
                         canvas.paste(render(side.sketch, (width_px, height_px)), (x, y0))
                         problem = ""
-                except (OSError, ImageReadError):
+                except OSError, ImageReadError:
                     problem = "unreadable"
                 text = ", ".join(filter(None, (f"#{pair.number}", side.caption, problem)))
                 labels.append(Label(text, x, y0, fill))

@@ -167,7 +167,7 @@ class Picture(Widget):
         if LINK.needs_probe:
             self._owner.write_pixels(PROBE, may_drop=True)
 
-    def continue_from(self, other: "Picture") -> None:
+    def continue_from(self, other: Picture) -> None:
         """Show another picture's mosaic, or else a text, until this one's sketch is drawn."""
         self._show(Drawn(mosaic=other.mosaic, text=LOADING))
 

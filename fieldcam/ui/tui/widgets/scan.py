@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import groupby
-from typing import TypeVar
 
 import numpy as np
 from rich.segment import Segment
@@ -37,7 +36,6 @@ from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, sketch_photo
 from fieldcam.ui.views.walk import WalkView
 from fieldcam.ui.views.walk_text import format_views
 
-_Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
 SPEEDS = {Speed.FAST: ("▲ fast", "bold $success"), Speed.SLOW: ("▼ slow", "bold $secondary")}
 DIGIT_LINES, DIGIT_CELLS = 3, 10
 """The height and the width of a size in large digits."""
@@ -280,7 +278,7 @@ class ScanPanel(Horizontal):
             set_titles(self._map, "Directions", legend)
 
 
-def _add_badge(sketch: _Badged, band: Band) -> _Badged:
+def _add_badge[Badged: (PhotoSketch, LiveSketch)](sketch: Badged, band: Band) -> Badged:
     if not band.badge:
         return sketch
     return replace(sketch, marks=replace(sketch.marks, badge=(band.badge, band.tone)))

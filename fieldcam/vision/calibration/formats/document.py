@@ -1,7 +1,5 @@
 """Typed access to the entries of a calibration file under their alternative names."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping
