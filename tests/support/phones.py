@@ -3,6 +3,7 @@
 import io
 import shutil
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import redirect_stdout
 from dataclasses import dataclass
 from fractions import Fraction
@@ -92,6 +93,9 @@ def encode(
         for index, frame in enumerate(frames):
             if index == 0:
                 stream.cctx.height, stream.cctx.width = frame.shape[:2]
+                # As root, SVT-AV1 gives real-time priority to the thread that starts it.
+                with ThreadPoolExecutor(1) as starter:
+                    starter.submit(container.start_encoding).result()
             pixels = av.VideoFrame.from_ndarray(np.ascontiguousarray(frame), "bgr24")
             pixels.pts = index
             pixels.time_base = Fraction(1, FRAMES_PER_S)
