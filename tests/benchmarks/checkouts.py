@@ -16,18 +16,22 @@ from fieldcam.errors import InputError
 
 ROOT = Path(__file__).parents[2]
 TERMINAL_SIZE = 120, 36
+PINS = "constraints.txt"
+LIBRARIES = "libraries"
+"""The subfolder with the libraries that a commit pins to other versions than this environment's."""
 
 
 @dataclass(frozen=True, slots=True)
 class Checkout:
-    """A folder with a version of fieldcam, which runs with this environment's libraries."""
+    """A folder with a version of fieldcam, which runs with this environment's Python."""
 
     root: Path
 
     @property
     def environment(self) -> dict[str, str]:
-        """The variables with which Python finds this fieldcam and its own workloads."""
-        return os.environ | {"PYTHONPATH": f"{self.root}{os.pathsep}{self.root / 'tests'}"}
+        """The variables with which Python finds this fieldcam, its workloads and its libraries."""
+        folders = self.root, self.root / "tests", self.root / LIBRARIES
+        return os.environ | {"PYTHONPATH": os.pathsep.join(map(str, folders))}
 
     def start_in_terminal(
         self, *arguments: str | Path, variables: Mapping[str, str] = os.environ
@@ -55,7 +59,7 @@ def extract_commit(commit: str, folder: Path) -> Checkout:
     if shutil.which("git") is None:
         raise InputError("The base commit cannot be read without git.", "Install git.")
     folders = "fieldcam", "models_onnx", "tests/benchmarks", "tests/support"
-    command = "git", "archive", commit, *folders
+    command = "git", "archive", commit, *folders, PINS
     archive = subprocess.run(command, cwd=ROOT, capture_output=True)
     if archive.returncode:
         raise InputError(
@@ -65,7 +69,16 @@ def extract_commit(commit: str, folder: Path) -> Checkout:
         )
     folder.mkdir()
     subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
+    _install_own_libraries(folder)
     return Checkout(folder)
+
+
+def _install_own_libraries(root: Path) -> None:
+    """Install a commit's other pins, because its code may not run with today's libraries."""
+    pins = {*(root / PINS).read_text().split()} - {*(ROOT / PINS).read_text().split()}
+    if pins:
+        pip = sys.executable, "-m", "pip", "install", "--quiet", "--no-deps"
+        subprocess.run([*pip, "--target", root / LIBRARIES, *sorted(pins)], check=True)
 
 
 def run_by_turns[Result](
