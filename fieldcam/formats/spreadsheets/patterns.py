@@ -136,7 +136,7 @@ class RowPatterns:
         Beyond `MAX_CODES` values, the rare ones are taken together.
         """
         counts = Counter(self._list(values))
-        usual = "" if "" in counts else max(counts, key=counts.__getitem__)
+        usual = "" if "" in counts else max(counts, key=counts.__getitem__, default="")
         del counts[usual]
         common = {text for text, _ in counts.most_common(MAX_CODES)}
         rows: dict[str | None, list[int]] = {}

@@ -9,7 +9,7 @@ from zipfile import ZipFile
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from openpyxl import Workbook, load_workbook
 from openpyxl.cell.rich_text import CellRichText, TextBlock
@@ -285,6 +285,7 @@ Edit = tuple[Callable[[Rows, int, str | None], list[Rows]], int, str | None]
 
 @pytest.mark.integration
 @settings(max_examples=150)
+@example([(rename, 1, None), (add_a_note, 1, "notes")])
 @given(st.lists(st.tuples(st.sampled_from(EDITS), st.integers(0, 5), WORDS), max_size=2))
 def test_after_any_edit_the_sizes_are_the_same_or_the_user_is_asked(
     tmp_path_factory: pytest.TempPathFactory, edits: list[Edit]
