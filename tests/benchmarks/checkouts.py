@@ -37,7 +37,8 @@ class Checkout:
         self, *arguments: str | Path, variables: Mapping[str, str] = os.environ
     ) -> Terminal:
         """Start Python with some arguments and environment variables in a pseudo-terminal."""
-        environment = {**variables, "PYTHONPATH": self.environment["PYTHONPATH"]}
+        paths = self.environment["PYTHONPATH"], variables.get("PYTHONPATH")
+        environment = {**variables, "PYTHONPATH": os.pathsep.join(filter(None, paths))}
         command = [sys.executable, "-P", *map(str, arguments)]
         return Terminal(lambda: os.execve(sys.executable, command, environment), TERMINAL_SIZE)
 

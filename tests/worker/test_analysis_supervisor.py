@@ -13,8 +13,9 @@ from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
 from random import Random
-from time import perf_counter
+from time import perf_counter, sleep
 
+import psutil
 import pytest
 import support.supervisor
 from support.factories.results import CAMERA
@@ -43,16 +44,14 @@ pytestmark = pytest.mark.integration
 
 def ends_within(pid: int, seconds: float) -> float | None:
     """Return how long a process took to exit, or None if it outlived the timeout."""
-    try:
-        process = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return 0.0
     started = perf_counter()
-    poll = select.poll()
-    poll.register(process, select.POLLIN)
-    ended = poll.poll(seconds * 1000)
-    os.close(process)
-    return perf_counter() - started if ended else None
+    with suppress(psutil.NoSuchProcess):
+        process = psutil.Process(pid)
+        while process.status() != psutil.STATUS_ZOMBIE:
+            if perf_counter() - started > seconds:
+                return None
+            sleep(0.005)
+    return perf_counter() - started
 
 
 def test_crash_in_a_preload_does_not_fail_the_current_pair(watch: Watch) -> None:

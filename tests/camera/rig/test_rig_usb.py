@@ -20,7 +20,6 @@ pytestmark = pytest.mark.integration
 if TYPE_CHECKING:
     from support.emulated_camera.plugged_bus import PluggedBus
 
-ROOT = Path(__file__).parents[3]
 PATIENCE_S = 30
 SCRIPT = f"""
 import sys, time
@@ -50,7 +49,7 @@ head.close()
 def head_process(served: PluggedBus, data: Path) -> Iterator[Callable[[], str]]:
     """Yield a function that captures in a subprocess on the bus and returns the outcome."""
     (data / "camera.toml").write_text(QUICK)
-    environment = {**served.environment, "PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(data)}
+    environment = {**served.environment, "XDG_CACHE_HOME": str(data)}
     with subprocess.Popen(
         [sys.executable, "-u", "-c", SCRIPT, str(data)],
         env=environment,
@@ -122,7 +121,7 @@ print(look(), *{look() for _ in range(5)})
 
 def test_enumeration_leaves_nothing_open(served_bus: PluggedBus) -> None:
     make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL).plug()
-    environment = {**served_bus.environment, "PYTHONPATH": str(ROOT), "LIBUSB_DEBUG": "2"}
+    environment = {**served_bus.environment, "LIBUSB_DEBUG": "2"}
     done = subprocess.run(
         [sys.executable, "-c", LOOKS], env=environment, capture_output=True, text=True
     )

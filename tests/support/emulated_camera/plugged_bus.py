@@ -8,6 +8,7 @@ import os
 import selectors
 import shutil
 import socket
+import sysconfig
 import tempfile
 import threading
 from pathlib import Path
@@ -62,7 +63,11 @@ class PluggedBus:
     @property
     def environment(self) -> dict[str, str]:
         """The environment variables for processes that should see the bus."""
-        return {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
+        variables = {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
+        if not sysconfig.get_config_var("HAVE_CLOSE_RANGE"):
+            paths = str(Path(__file__).with_name("without_vfork")), variables.get("PYTHONPATH")
+            variables["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
+        return variables
 
     def close(self) -> None:
         """Stop the server; call this after all clients have exited."""
