@@ -389,14 +389,14 @@ def test_supervisor_loads_no_vision_library() -> None:
 def test_every_capture_is_answered_across_200_kills(watch: Watch, gate: Path) -> None:
     watched = watch(limits=WorkerLimits(pair_s=LONG_S, restarts=10_000, tries=1))
     random = Random(1)
-    reader = os.open(gate, os.O_RDONLY | os.O_NONBLOCK)
+    reader = os.open(gate, os.O_RDWR)  # Without a writer, a FIFO is readable even if it is empty.
     for number in range(200):
         future = watched.submit(pair(f"nothing {number}", gate), Expectation())
         while not select.select([reader], [], [], 0.1)[0] and not future.done():
             pass
-        pid = os.read(reader, 20)
-        threading.Event().wait(random.uniform(0, 0.004))
-        if pid:
+        if select.select([reader], [], [], 0)[0]:
+            pid = os.read(reader, 20)
+            sleep(random.uniform(0, 0.004))
             with suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGKILL)
         error = future.exception(LONG_S)
