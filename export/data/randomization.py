@@ -162,14 +162,14 @@ def _make_debris(scene: Scene, rng: np.random.Generator) -> Mesh:
     style = scene.style
     at_mm = rng.normal([0, -10, 15], [30, 30, 12]).astype(np.float32)
     if rng.random() < 0.5:
-        color = jitter_color(rng, rng.choice([style.anther, style.sepal, style.leaf]), 0.3)
+        color = jitter_color(rng, (style.anther, style.sepal, style.leaf)[rng.choice(3)], 0.3)
         length_mm = rng.uniform(5, 16)
         bend_rad, fold_rad = rng.uniform(0.5, (3, 1.2))
         petal = shapes.make_leaf(length_mm, length_mm * 0.6, bend_rad, fold_rad, 0.2, color)
         return petal.transform(np.linalg.qr(rng.normal(size=(3, 3)))[0].astype(np.float32), at_mm)
     path = shapes.make_arc(at_mm, at_mm + rng.normal(0, 9, 3).astype(np.float32), 1.0, 10)
     radii_mm = rng.uniform(1.2, 2.8) * np.linspace(1, 0.02, 10) ** 0.6 * rng.lognormal(0, 0.15, 10)
-    color = jitter_color(rng, rng.choice([style.stem, style.wood, style.blush]), 0.3)
+    color = jitter_color(rng, (style.stem, style.wood, style.blush)[rng.choice(3)], 0.3)
     return shapes.make_tube(path, radii_mm, color, MeshPart.BARK)
 
 

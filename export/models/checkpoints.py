@@ -39,7 +39,7 @@ CORRUPT_FILE_ERRORS = (
 )
 """The errors that PyTorch raises, depending on where a file is truncated."""
 MAGIC_PREFIXES = (b"PK", pickle.PROTO)
-"""The magic bytes of a checkpoint: a zip archive, or a pickle in the legacy format."""
+"""The magic bytes of a checkpoint: a zip archive, or a model zoo's pickle."""
 LEGACY_MAGIC = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
 """The magic number near the start of a legacy PyTorch pickle."""
 
@@ -198,10 +198,18 @@ def load_checkpoint(path: Path) -> object:
     """Load a PyTorch or model zoo file as plain values and tensors.
 
     Raises:
-        WeightsError: If the file is unreadable, truncated or contains other objects.
+        WeightsError: If the file is unreadable, truncated, unsafe to load or too old.
     """
     try:
-        if _is_plain_pickle(path):
+        with path.open("rb") as stream:
+            start = stream.read(32)
+        if LEGACY_MAGIC in start:
+            raise WeightsError(
+                f"{path} has the format of PyTorch 1.5 and earlier, which cannot be read safely.",
+                "If you trust the file, convert it with"
+                " `torch.save(torch.load(OLD, weights_only=False), NEW)`.",
+            )
+        if start.startswith(pickle.PROTO):
             return load_arrays(path)
         # torchvision's training script saves its argparse Namespace, which holds only values.
         with torch.serialization.safe_globals([Namespace]):
@@ -212,9 +220,8 @@ def load_checkpoint(path: Path) -> object:
             raise _make_format_error(path) from error
         raise WeightsError(f"{path} cannot be read: {error.strerror}.") from error
     except pickle.UnpicklingError as error:
-        with path.open("rb") as stream:
-            if not stream.read(2).startswith(MAGIC_PREFIXES):
-                raise _make_format_error(path) from error
+        if not start.startswith(MAGIC_PREFIXES):
+            raise _make_format_error(path) from error
         raise WeightsError(
             f"{path} contains objects other than weights, and loading them could run code.",
             "Save only the network's state_dict().",
@@ -222,12 +229,6 @@ def load_checkpoint(path: Path) -> object:
     except CORRUPT_FILE_ERRORS as error:
         raise _make_format_error(path) from error
     return saved
-
-
-def _is_plain_pickle(path: Path) -> bool:
-    with path.open("rb") as stream:
-        start = stream.read(32)
-    return start.startswith(pickle.PROTO) and LEGACY_MAGIC not in start
 
 
 def _make_format_error(path: Path) -> WeightsError:

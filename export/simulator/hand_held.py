@@ -115,7 +115,7 @@ class HandHeldCamera:
         self.filmed = replace(
             planned,
             calibration=self.calibration,
-            path_deg=planned.path_deg * (rng.choice((-1, 1)), 1),
+            path_deg=planned.path_deg * (int(rng.choice((-1, 1))), 1),
             phases_rad=rng.uniform(0, 2 * np.pi, planned.phases_rad.shape).astype(np.float32),
             start_s=math.inf,
             wind=draw_wind(rng, planned.scene) if is_windy else None,

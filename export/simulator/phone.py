@@ -69,7 +69,7 @@ class PhoneLoop:
         front = orbit(level, scene_aim, 0.0, Stance.draw(block, cluster_index, day))
         light = sample_daylight(SceneLight.draw(rng, 0.0), rng)
         light = replace(light, lamps_mm=light.lamps_mm[:0], lamp_strength=0.0)
-        path_deg = draw_oval_deg() * (rng.choice((-1, 1)), 1)
+        path_deg = draw_oval_deg() * (int(rng.choice((-1, 1))), 1)
         hand = Oscillation.draw(rng, 7, 0.4)
         lens_blur_px = rng.uniform(0.7, 1.3)
         wind = draw_wind(rng, scene) if is_windy else None

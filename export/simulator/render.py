@@ -25,7 +25,7 @@ from export.simulator.meshes import (
     normalize,
 )
 from export.simulator.scene import Scene
-from fieldcam.types import TAG_SIZE_MM, BoolMask, Calibration, ImageU8, Region
+from fieldcam.types import TAG_SIZE_MM, BoolMask, Calibration, Floats, ImageU8, Region
 
 COARSE_PX = 4
 REFERENCE_MM = 440.0
@@ -389,7 +389,7 @@ class Renderer:
         """Return the index of the mesh that each ray hit, or `MISS`."""
         return np.where(hits.found, self.soup.object_id[hits.triangle], MISS).astype(np.int32)
 
-    def _cast(self, camera_x_mm: float, positions: F32) -> tuple[F32, Hits]:
+    def _cast(self, camera_x_mm: float, positions: Floats) -> tuple[F32, Hits]:
         """Cast rays through (N, 2) image positions; return their (N, 3) directions and hits.
 
         The camera is at (camera_x_mm, 0, 0).

@@ -132,7 +132,7 @@ def leaf_meshes(rng: np.random.Generator, style: Style, along: F32, count: int) 
         direction = _unit(along * np.cos(lean) + ring * np.sin(lean))
         # The operator looks past the leaves, or holds them aside.
         direction = _unit(direction + np.array([0, 0.4, 0.5]) * (direction[2] < -0.3))
-        scale = rng.choice([1.0, rng.uniform(0.2, 0.6)], p=[0.65, 0.35])
+        scale = rng.choice(np.array([1.0, rng.uniform(0.2, 0.6)]), p=[0.65, 0.35])
         foot = (direction * rng.uniform(14, 42) * np.sqrt(scale)).astype(np.float32)
         petiole = shapes.make_arc(np.zeros(3, np.float32), foot, rng.uniform(-4, 4))
         meshes.append(

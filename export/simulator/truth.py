@@ -8,7 +8,7 @@ import numpy as np
 
 from export.simulator.meshes import F32
 from export.simulator.render import CameraView, Renderer
-from fieldcam.types import BoolMask, FloatMap, Mask
+from fieldcam.types import BoolMask, FloatMap, Floats, Mask
 from fieldcam.types.results import SpanPx
 
 SAME_PX = 0.5
@@ -103,7 +103,7 @@ def compute_covisibility(renderer: Renderer, left: CameraView, right: CameraView
 
 
 def _compare_disparities(
-    own: FloatMap, others: FloatMap, column: F32, other: CameraView
+    own: FloatMap, others: FloatMap, column: Floats, other: CameraView
 ) -> tuple[BoolMask, BoolMask]:
     """Return masks of the pixels that the other camera sees, and of where that is certain.
 

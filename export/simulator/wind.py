@@ -35,7 +35,8 @@ class Oscillation:
 
     def at(self, time_s: float) -> Floats:
         """Return the (K,) positions."""
-        return np.array((0.8, 0.2)) @ np.sin(2 * np.pi * self.hertz * time_s + self.phases_rad)
+        waves = np.sin(2 * np.pi * self.hertz * time_s + self.phases_rad)
+        return np.asarray(np.array((0.8, 0.2)) @ waves)
 
 
 def draw_wind(rng: np.random.Generator, scene: Scene) -> Oscillation:

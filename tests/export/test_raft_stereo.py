@@ -132,10 +132,18 @@ def test_weights_of_another_network_are_reported(tmp_path: Path) -> None:
         conversion.load_published(path)
 
 
-@pytest.mark.parametrize("archive", [True, False])
-def test_failed_download_is_reported(tmp_path: Path, archive: bool) -> None:
+def test_checkpoint_in_the_legacy_format_gets_a_remedy_that_works(tmp_path: Path) -> None:
+    old, new = tmp_path / "old.pth", tmp_path / "new.pth"
+    torch.save({"a": torch.ones(3)}, old, _use_new_zipfile_serialization=False)
+    with pytest.raises(errors.WeightsError, match=r"PyTorch 1\.5 .* convert it with `torch\.save"):
+        foreign.read_weights(old)
+    torch.save(torch.load(old, weights_only=False), new)
+    assert foreign.read_weights(new)["a"].tolist() == [1, 1, 1]
+
+
+def test_failed_download_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "bad.pth"
-    torch.save({"a": torch.zeros(9000)}, path, _use_new_zipfile_serialization=archive)
+    torch.save({"a": torch.zeros(9000)}, path)
     whole = path.read_bytes()
     for content in (*(whole[:end] for end in (*range(4, 60), 20000)), b"<html>Quota</html>"):
         path.write_bytes(content)

@@ -124,7 +124,7 @@ def augment_crop(sample: Sample, rng: np.random.Generator) -> ImageU8:
         image = add_sky(image, sample.boxes, rng)
     if _chance(rng, 0.12):
         image = add_haze(image, rng)
-    fruit = sample.masks[:, 0].max(axis=0, initial=0) / np.float32(255)
+    fruit = np.divide(sample.masks[:, 0].max(axis=0, initial=0), 255, dtype=np.float32)
     return jitter(image, fruit, rng)
 
 
