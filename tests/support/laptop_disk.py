@@ -1,4 +1,4 @@
-"""A small Debian 14 disk on which fieldcam is installed with the commands of the kiosk guide.
+"""A small Debian 12 disk on which fieldcam is installed with the commands of the kiosk guide.
 
 The commands run in a chroot, because emulation would take an hour for them. The root folder is kept
 in `build/laptop`, or in FIELDCAM_LAPTOP_FOLDER, so that the next run only updates fieldcam.
@@ -19,6 +19,7 @@ CLONE = Path("/srv/fieldcam")
 """Where the disk has a clone of the last commit."""
 TOOLS = (
     "debootstrap",
+    "micromamba",
     "unshare",
     "qemu-system-x86_64",
     "qemu-img",
@@ -77,7 +78,8 @@ def build_disk() -> None:
 def _install_debian() -> None:
     shutil.rmtree(ROOT, ignore_errors=True)
     ROOT.mkdir(parents=True)
-    _run("debootstrap", f"--include={SYSTEM_PACKAGES}", "forky", ROOT)
+    _run("debootstrap", f"--include={SYSTEM_PACKAGES}", "bookworm", ROOT)
+    _install_python()
     settings = {
         "etc/fstab": "/dev/vda / ext4 errors=remount-ro 0 1\n",
         "etc/hostname": "laptop\n",
@@ -89,6 +91,14 @@ def _install_debian() -> None:
     for name, text in settings.items():
         (ROOT / name).write_text(text)
     (ROOT / "etc/hosts").write_text(f"127.0.0.1 localhost laptop {platform.node()}\n")
+
+
+def _install_python() -> None:
+    """Install conda-forge's Python where the guide has uv put one, which would need GitHub."""
+    version = (CHECKOUT / ".python-version").read_text().strip()
+    create = "micromamba", "create", "--yes", "--always-copy", "-c", "conda-forge"
+    _run(*create, "--prefix", ROOT / "opt/python", f"python={version}")
+    (ROOT / f"usr/local/bin/python{version}").symlink_to(f"/opt/python/bin/python{version}")
 
 
 def _run(*command: object) -> None:
