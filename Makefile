@@ -102,11 +102,9 @@ docs: $(VENV)/.docs-ready ## Build the documentation in build/docs
 # An interrupted setup leaves no marker file, so it is repeated.
 $(VENV)/.created: .python-version
 	@echo "Setting up $(VENV) with Python $(PYTHON_VERSION); this takes a minute or two the first time." >&2
-	@if $(PYTHON) -c 'import ensurepip; $(IS_SUPPORTED)' 2>/dev/null; then \
-		$(PYTHON) -m venv --clear $(VENV); \
-	else \
-		$(MAKE) --no-print-directory build/uv/bin/uv && build/uv/bin/uv venv --clear --seed $(VENV); \
-	fi || { echo "Cannot set up Python $(PYTHON_VERSION). Install it with its venv module, or name it with PYTHON=/path/to/python." >&2; exit 2; }
+	@{ $(PYTHON) -c '$(IS_SUPPORTED)' && $(PYTHON) -m venv --clear $(VENV); } >/dev/null 2>&1 \
+		|| { $(MAKE) --silent build/uv/bin/uv && build/uv/bin/uv venv --clear --seed $(VENV); } \
+		|| { echo "Cannot set up Python $(PYTHON_VERSION). Install it with its venv module, or name it with PYTHON=/path/to/python." >&2; exit 2; }
 	touch $@
 
 # uv downloads the Python of .python-version on a computer that has only another one.
