@@ -97,8 +97,7 @@ def _install_python() -> None:
     """Install conda-forge's Python where the guide has uv put one, which would need GitHub."""
     version = (CHECKOUT / ".python-version").read_text().strip()
     create = "micromamba", "create", "--yes", "--always-copy", "-c", "conda-forge"
-    _run(*create, "--prefix", ROOT / "opt/python", f"python={version}")
-    (ROOT / f"usr/local/bin/python{version}").symlink_to(f"/opt/python/bin/python{version}")
+    _run(*create, "--prefix", ROOT / f"opt/python/cpython-{version}-conda", f"python={version}")
 
 
 def _run(*command: object) -> None:
