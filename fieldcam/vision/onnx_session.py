@@ -27,7 +27,7 @@ from fieldcam._util.cores import count_threads
 from fieldcam.errors import ModelError
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
-from fieldcam.vision.providers import CPU
+from fieldcam.vision.providers import CPU, OPENVINO, load_openvino
 
 FEATURES = "features"
 """The name of the only input that is not an RGB image."""
@@ -115,7 +115,8 @@ class OnnxModel:
                 try:
                     return self._run_on_provider(inputs)
                 except Exception as error:  # ONNX Runtime's errors have no common base class.
-                    self.failure = f"it failed ({shorten(str(error.__cause__ or error), 160)})"
+                    cause = shorten(str(error.__cause__ or error), 160).rstrip(".")
+                    self.failure = f"it failed ({cause})"
                     log.warning("%s now runs on the CPU: %s.", self.path.name, self.failure)
                     self.use_provider(CPU)
         return self._run_session(inputs)
@@ -165,11 +166,15 @@ class OnnxModel:
 
     def _open(self) -> onnxruntime.InferenceSession:
         """Load the network, raising ModelError if the file is unusable."""
+        options = _make_session_options(self._threads)
+        is_plugin = self.provider == OPENVINO
+        if is_plugin:
+            options.add_provider_for_devices([_find_openvino_device()], {})
         try:
             return onnxruntime.InferenceSession(
                 str(self.path),
-                _make_session_options(self._threads),
-                providers=[self.provider],
+                options,
+                providers=None if is_plugin else [self.provider],
                 enable_fallback=False,  # The result would record the wrong provider.
             )
         except InvalidProtobuf as error:
@@ -181,6 +186,15 @@ class OnnxModel:
                 f"{self.path.name} needs operators or external data files that are not available.",
                 "Export it as a single file with standard ONNX operators.",
             ) from error
+
+
+def _find_openvino_device() -> onnxruntime.OrtEpDevice:
+    """Return the CPU as OpenVINO offers it, or raise ModelError."""
+    load_openvino()
+    for device in onnxruntime.get_ep_devices():
+        if device.ep_name == OPENVINO and device.ep_metadata.get("ov_device") == "CPU":
+            return device
+    raise ModelError("OpenVINO finds no Intel processor.")
 
 
 def _format_names(names: frozenset[str]) -> str:

@@ -6,6 +6,9 @@ which network runs where.
 
 import os
 from collections.abc import Callable, Collection, Mapping
+from functools import cache
+from importlib import import_module
+from importlib.util import find_spec
 
 from fieldcam._util.subprocesses import run_task
 from fieldcam.errors import InputError
@@ -13,12 +16,14 @@ from fieldcam.errors import InputError
 PROVIDERS_VARIABLE = "FIELDCAM_PROVIDERS"
 _SUFFIX = "ExecutionProvider"
 CPU = f"CPU{_SUFFIX}"
+OPENVINO = f"OpenVINO{_SUFFIX}"
+OPENVINO_PLUGIN = "onnxruntime_ep_openvino"
 PACKAGES = {
     f"CUDA{_SUFFIX}": "onnxruntime-gpu",
     f"Tensorrt{_SUFFIX}": "onnxruntime-gpu",
     f"Dml{_SUFFIX}": "onnxruntime-directml (Windows only)",
     f"CoreML{_SUFFIX}": "onnxruntime (macOS only)",
-    f"OpenVINO{_SUFFIX}": "onnxruntime-openvino",
+    OPENVINO: "onnxruntime-ep-openvino (Intel only)",
     f"MIGraphX{_SUFFIX}": "onnxruntime-migraphx",
     f"QNN{_SUFFIX}": "onnxruntime-qnn",
 }
@@ -70,10 +75,11 @@ def check_providers(installed: Collection[str] | None = None) -> None:
                 f"{PROVIDERS_VARIABLE} names the unknown execution provider {name!a}.",
                 f"Use one of {', '.join(map(format_provider, (CPU, *PACKAGES)))}.",
             )
+        place = "beside onnxruntime" if provider == OPENVINO else "as the only onnxruntime package"
         raise InputError(
             f"The execution provider {name} is not installed. It is in the package"
             f" {PACKAGES[provider]}.",
-            f"Install that as the only onnxruntime package, or unset {PROVIDERS_VARIABLE}.",
+            f"Install that {place}, or unset {PROVIDERS_VARIABLE}.",
         )
 
 
@@ -81,7 +87,19 @@ def list_installed_providers() -> list[str]:
     """Load ONNX Runtime, and return the full names of its providers."""
     import onnxruntime
 
-    return list(onnxruntime.get_available_providers())
+    return [*onnxruntime.get_available_providers(), *([OPENVINO] if load_openvino() else [])]
+
+
+@cache
+def load_openvino() -> bool:
+    """Register OpenVINO, which is a plugin of ONNX Runtime, and return whether it is installed."""
+    import onnxruntime
+
+    if find_spec(OPENVINO_PLUGIN) is None:
+        return False
+    library = import_module(OPENVINO_PLUGIN).get_library_path()
+    onnxruntime.register_execution_provider_library(OPENVINO, library)
+    return True
 
 
 def describe_fallback(providers: Mapping[str, str]) -> str:

@@ -1,4 +1,7 @@
-"""With the real OpenVINO provider, in an environment of its own, the sizes are the CPU's."""
+"""With the real OpenVINO provider, in an environment of its own, the sizes are the CPU's.
+
+It needs an Intel processor. With any other, this tests that the networks fall back with a warning.
+"""
 
 import json
 import os
@@ -22,8 +25,7 @@ def test_openvino_gives_the_sizes_of_the_cpu(tmp_path: Path) -> None:
     subprocess.run(
         [pip, "install", "--no-compile", "-c", ROOT / "constraints.txt", ROOT], check=True
     )
-    subprocess.run([pip, "uninstall", "--yes", "onnxruntime"], check=True)
-    subprocess.run([pip, "install", "--no-compile", "onnxruntime-openvino==1.24.1"], check=True)
+    subprocess.run([pip, "install", "--no-compile", "onnxruntime-ep-openvino==1.9.0"], check=True)
     frame = ROOT / "fieldcam/vision/sample_pair.jpg"
     options = "--side-by-side", "--json", "--calibration", CALIBRATION
     sizes_mm = {}

@@ -11,10 +11,10 @@ import pytest
 from support.factories.results import made_fruitlet
 
 from fieldcam._util.subprocesses import SubprocessExitedError
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, ModelError
 from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.ui.cli import main
-from fieldcam.vision import provider_selection, stereo
+from fieldcam.vision import onnx_session, provider_selection, stereo
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.provider_selection import find_difference, load_pipeline
@@ -109,6 +109,18 @@ def test_absent_provider_gets_a_remedy(
     monkeypatch.setenv(PROVIDERS_VARIABLE, value)
     with pytest.raises(InputError, match=remedy):
         check_providers([CPU])
+
+
+def test_a_plugin_is_added_to_the_session_by_its_device(monkeypatch: pytest.MonkeyPatch) -> None:
+    """ONNX Runtime's own CPU stands in for the plugin's device, which only Intel's CPUs have."""
+    (device,) = (each for each in onnxruntime.get_ep_devices() if each.ep_name == CPU)
+    monkeypatch.setattr(onnx_session, "OPENVINO", CPU)
+    model = OnnxModel(find_models().stereo.path, stereo.SIGNATURE)
+    image = np.random.default_rng(0).uniform(0, 255, (1, 3, 64, 64)).astype(np.float32)
+    with pytest.raises(ModelError, match="no Intel processor"):
+        model.run({"left": image, "right": image})
+    monkeypatch.setattr(onnx_session, "_find_openvino_device", lambda: device)
+    assert np.median(np.abs(model.run({"left": image, "right": image})["disparity"])) < 2
 
 
 @pytest.mark.parametrize("variable", [PROVIDERS_VARIABLE, "FIELDCAM_THREADS"])

@@ -12,6 +12,10 @@ class NodeArg:
     type: str
     shape: list[int | str | None]
 
+class OrtEpDevice:
+    ep_name: str
+    ep_metadata: dict[str, str]
+
 class SessionOptions:
     intra_op_num_threads: int
     inter_op_num_threads: int
@@ -23,6 +27,9 @@ class SessionOptions:
     graph_optimization_level: GraphOptimizationLevel
     def __init__(self) -> None: ...
     def add_session_config_entry(self, key: str, value: str) -> None: ...
+    def add_provider_for_devices(
+        self, devices: Sequence[OrtEpDevice], options: dict[str, str], /
+    ) -> None: ...
 
 class GraphOptimizationLevel:
     ORT_DISABLE_ALL: GraphOptimizationLevel
@@ -47,3 +54,5 @@ class InferenceSession:
     ) -> list[npt.NDArray[Any]]: ...
 
 def get_available_providers() -> list[str]: ...
+def get_ep_devices() -> list[OrtEpDevice]: ...
+def register_execution_provider_library(name: str, path: str, /) -> None: ...
