@@ -17,6 +17,7 @@ class UserFolder(Enum):
     STATE = "user_state_path"
 
 
+ACCESS_HINT = "Check the drive, and that you may open all folders on this path."
 _SANDBOXES = ("snap", ".snap/data", ".var/app")
 """The folders in the home directory in which each snap or Flatpak has a home of its own."""
 _XDG_DEFAULTS = {
@@ -76,10 +77,7 @@ def is_present(path: Path) -> bool:
     except FileNotFoundError, NotADirectoryError:
         return False
     except OSError as error:
-        raise StorageError(
-            f"Cannot read {path}: {error.strerror}.",
-            "Check the drive, and that you may open all folders on this path.",
-        ) from error
+        raise StorageError(f"Cannot read {path}: {error.strerror}.", ACCESS_HINT) from error
     return True
 
 

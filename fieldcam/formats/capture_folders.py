@@ -23,7 +23,7 @@ from pathlib import Path
 import msgspec
 
 from fieldcam._util.limits import RIG_FILE, read_untrusted
-from fieldcam._util.paths import is_present
+from fieldcam._util.paths import ACCESS_HINT, is_present
 from fieldcam._util.text import decode_text, format_count
 from fieldcam.errors import InputError
 from fieldcam.types import HIGHEST_TAG_ID
@@ -108,7 +108,9 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
     try:
         found = list(_read_members(folder))
     except OSError as error:
-        raise InputError(f"Cannot read {folder}: {error.strerror}.") from error
+        raise InputError(
+            f"Cannot read {error.filename or folder}: {error.strerror}.", ACCESS_HINT
+        ) from error
     captures = sorted(item for item in found if isinstance(item, CaptureFile))
     problems = sorted(item for item in found if isinstance(item, FolderProblem))
     if not captures:
@@ -194,7 +196,7 @@ def _is_sidecar(path: Path) -> bool:
 def find_calibration(*folders: Path) -> Path | None:
     """Return the calibration file in the first of some folders that has one."""
     candidates = (folder / name for folder in folders for name in CALIBRATION_NAMES)
-    return next((path for path in candidates if path.is_file()), None)
+    return next((path for path in candidates if is_present(path) and path.is_file()), None)
 
 
 def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
@@ -243,8 +245,9 @@ def _dated_calibrations(folder: Path) -> dict[date, Path]:
     named = (
         (_parse_time(path.stem, "%Y_%m_%d"), path)
         for directory in (folder / CALIBRATION_FOLDER, folder)
-        for path in sorted(directory.glob("*.y*ml"))
-        if DATED_CALIBRATION.fullmatch(path.stem)
+        if directory.is_dir()
+        for path in list_visible(directory)
+        if path.match("*.y*ml") and DATED_CALIBRATION.fullmatch(path.stem)
     )
     return {day.date(): path for day, path in named if day}
 

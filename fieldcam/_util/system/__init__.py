@@ -23,6 +23,7 @@ from fieldcam._util.system.files import (
     flush_entry,
     flush_file,
     flush_folder,
+    is_readable,
     is_root_in_user_folder,
     is_writable,
     lock_file,

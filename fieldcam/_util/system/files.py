@@ -150,6 +150,12 @@ def find_name_problem(path: Path) -> str:
     return ""
 
 
+def is_readable(path: Path) -> bool:
+    """Return whether the effective user has permission to read a file, or the files in a folder."""
+    mode = os.R_OK | os.X_OK if path.is_dir() else os.R_OK
+    return os.access(path, mode, effective_ids=not _IS_WINDOWS)
+
+
 def is_writable(path: Path) -> bool:
     """Return whether the effective user has permission to write to a file or folder."""
     return os.access(path, os.W_OK, effective_ids=not _IS_WINDOWS)

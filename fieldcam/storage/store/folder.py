@@ -11,7 +11,7 @@ import json
 import os
 import re
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from hashlib import file_digest, sha256
@@ -240,7 +240,18 @@ def open_existing_folder(path: Path) -> DataFolder:
             else "Choose another folder"
         )
         raise StorageError(f"There is no data folder at {path}.", f"{other} with --data.")
+    check_readable(path, (*path.glob("objects"), *path.glob("objects/??")))
     return DataFolder(path, found)
+
+
+def check_readable(folder: Path, parts: Iterable[Path]) -> None:
+    """Raise StorageError if this user may not read some parts of a data folder.
+
+    Their photos and results would otherwise pass for missing or corrupted.
+    """
+    for part in parts:
+        if not system.is_readable(part):
+            raise StorageError(f"You may not read {part}.", _CHOWN_HINT.format(folder))
 
 
 def is_remote(path: Path) -> bool:

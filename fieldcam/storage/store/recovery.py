@@ -40,6 +40,7 @@ from fieldcam.storage.store.folder import (
     FolderLock,
     Objects,
     check_not_remote,
+    check_readable,
     find_database,
     open_data_folder,
     open_existing_folder,
@@ -214,6 +215,7 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
     # Files are listed first, so that one that is being saved does not appear to be left over.
     present = sorted(objects.iter_paths())
     broken = {file.name for file in progress(present) if not objects.is_intact(file.name)}
+    check_readable(path, map(objects.path, broken))
     try:
         messages = _check_database(file) if file.is_file() else [f"{file.name} is missing."]
         with open_read_only(path) as store:
