@@ -100,7 +100,8 @@ def import_captures(
             needs none.
         phone: The videos are from a phone, and not side by side. A block's first such import needs
             the measured size of its tags. This mode is experimental.
-        calibration: The calibration of the stereo camera (default: the data folder's).
+        calibration: The calibration of the stereo camera (default: the one beside the photos, or
+            for a video the data folder's).
         day: The day on which the videos were recorded (default: the date stored in each).
         replace: Import these files as the options say now, in place of their earlier import. This
             also uses loops that were withdrawn or left out.
