@@ -1,5 +1,9 @@
 """A few simulated seasons. `make simulate` runs a range of them."""
 
+import os
+import subprocess
+import sys
+
 import pytest
 from seasons.orchard import LARGE_BLOCK_EVERY
 from seasons.simulation import check_season
@@ -17,3 +21,10 @@ def test_season_keeps_the_invariants(seed: int) -> None:
 def test_neighbor_is_not_taken_for_a_cluster_that_lost_its_fruit() -> None:
     """On its second visit, tag 10 shows only a neighbor, whose arrangement is like its own."""
     assert not any(check_season(141026).errors.values())
+
+
+@pytest.mark.integration
+def test_the_command_runs_a_season_in_a_worker() -> None:
+    command = [sys.executable, "-m", "seasons", "0", "--processes", "1"]
+    environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
+    assert "Seed 0 passed." in subprocess.check_output(command, env=environment, text=True)
