@@ -240,8 +240,13 @@ def open_existing_folder(path: Path) -> DataFolder:
             else "Choose another folder"
         )
         raise StorageError(f"There is no data folder at {path}.", f"{other} with --data.")
-    check_readable(path, (*path.glob("objects"), *path.glob("objects/??")))
+    check_readable(path, _list_object_folders(path))
     return DataFolder(path, found)
+
+
+def _list_object_folders(folder: Path) -> list[Path]:
+    """Return a data folder's `objects` folder and its subfolders, as far as they exist."""
+    return [*folder.glob("objects"), *folder.glob("objects/??")]
 
 
 def check_readable(folder: Path, parts: Iterable[Path]) -> None:
@@ -355,7 +360,7 @@ def check_ownership(folder: Path) -> None:
             f"{folder} belongs to another user, who could not write to what root stores there.",
             "Run fieldcam as that user, without sudo. For camera access, see `fieldcam doctor`.",
         )
-    for part in (*folder.glob("objects"), *folder.glob("objects/??"), *folder.glob(LOG_NAME)):
+    for part in (*_list_object_folders(folder), *folder.glob(LOG_NAME)):
         if not system.is_writable(part):
             raise StorageError(
                 f"You may not write to {part}, so photos could not be saved.",
