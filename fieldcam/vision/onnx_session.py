@@ -4,6 +4,9 @@ import logging
 import threading
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cache
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from textwrap import shorten
 from typing import Any, Protocol
@@ -27,7 +30,7 @@ from fieldcam._util.cores import count_threads
 from fieldcam.errors import ModelError
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
-from fieldcam.vision.providers import CPU, OPENVINO, load_openvino
+from fieldcam.vision.providers import CPU, OPENVINO, OPENVINO_PLUGIN
 
 FEATURES = "features"
 """The name of the only input that is not an RGB image."""
@@ -188,9 +191,17 @@ class OnnxModel:
             ) from error
 
 
+@cache
+def _register_openvino() -> None:
+    """Load the OpenVINO plugin if it is installed. ONNX Runtime allows that only once."""
+    if find_spec(OPENVINO_PLUGIN):
+        library = import_module(OPENVINO_PLUGIN).get_library_path()
+        onnxruntime.register_execution_provider_library(OPENVINO, library)
+
+
 def _find_openvino_device() -> onnxruntime.OrtEpDevice:
-    """Return the CPU as OpenVINO offers it, or raise ModelError."""
-    load_openvino()
+    """Return OpenVINO's CPU device, or raise ModelError."""
+    _register_openvino()
     for device in onnxruntime.get_ep_devices():
         if device.ep_name == OPENVINO and device.ep_metadata.get("ov_device") == "CPU":
             return device

@@ -6,8 +6,6 @@ which network runs where.
 
 import os
 from collections.abc import Callable, Collection, Mapping
-from functools import cache
-from importlib import import_module
 from importlib.util import find_spec
 
 from fieldcam._util.subprocesses import run_task
@@ -87,19 +85,8 @@ def list_installed_providers() -> list[str]:
     """Load ONNX Runtime, and return the full names of its providers."""
     import onnxruntime
 
-    return [*onnxruntime.get_available_providers(), *([OPENVINO] if load_openvino() else [])]
-
-
-@cache
-def load_openvino() -> bool:
-    """Register OpenVINO, which is a plugin of ONNX Runtime, and return whether it is installed."""
-    import onnxruntime
-
-    if find_spec(OPENVINO_PLUGIN) is None:
-        return False
-    library = import_module(OPENVINO_PLUGIN).get_library_path()
-    onnxruntime.register_execution_provider_library(OPENVINO, library)
-    return True
+    plugins = [OPENVINO] if find_spec(OPENVINO_PLUGIN) else []
+    return [*onnxruntime.get_available_providers(), *plugins]
 
 
 def describe_fallback(providers: Mapping[str, str]) -> str:

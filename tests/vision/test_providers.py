@@ -112,7 +112,7 @@ def test_absent_provider_gets_a_remedy(
 
 
 def test_a_plugin_is_added_to_the_session_by_its_device(monkeypatch: pytest.MonkeyPatch) -> None:
-    """ONNX Runtime's own CPU stands in for the plugin's device, which only Intel's CPUs have."""
+    """Use ONNX Runtime's own CPU device, because the plugin's needs an Intel processor."""
     (device,) = (each for each in onnxruntime.get_ep_devices() if each.ep_name == CPU)
     monkeypatch.setattr(onnx_session, "OPENVINO", CPU)
     model = OnnxModel(find_models().stereo.path, stereo.SIGNATURE)
