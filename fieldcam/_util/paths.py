@@ -17,7 +17,7 @@ class UserFolder(Enum):
     STATE = "user_state_path"
 
 
-ACCESS_HINT = "Check the drive, and that you may open all folders on this path."
+ACCESS_HINT = "Check the drive, and the permissions of the folders in this path."
 _SANDBOXES = ("snap", ".snap/data", ".var/app")
 """The folders in the home directory in which each snap or Flatpak has a home of its own."""
 _XDG_DEFAULTS = {
