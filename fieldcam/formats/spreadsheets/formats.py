@@ -52,23 +52,22 @@ def _name_xlsx_color(kind: str, color: Any) -> set[str]:
     return _name_color(kind, f"{code} tint {color.tint:.2f}" if color.tint else code)
 
 
-def _name_fonts(text: Any, *fonts: Any) -> set[str]:
-    """Name the formats of some fonts, and of the runs of a text if it is rich text."""
-    runs = [run.font for run in text if hasattr(run, "font")] if isinstance(text, list) else []
-    names: set[str] = set()
-    for font in (*fonts, *runs):
-        styles = {STRUCK: font.strike, "bold": font.b, "italic": font.i, "underline": font.u}
-        names.update(name for name, is_used in styles.items() if is_used)
-        names |= _name_xlsx_color("text", font.color)
-    return names
+def _name_font(font: Any) -> set[str]:
+    styles = {STRUCK: font.strike, "bold": font.b, "italic": font.i, "underline": font.u}
+    names = {name for name, is_used in styles.items() if is_used}
+    return names | _name_xlsx_color("text", font.color)
 
 
-def name_xlsx_formats(cell: Any) -> set[str]:
-    """Return the formats of an Excel cell, which may be empty."""
-    if cell.font is None:
-        return set()
+def name_xlsx_runs(text: Any) -> set[str]:
+    """Return the formats within an Excel cell's value, which has some only if it is rich text."""
+    runs = text if isinstance(text, list) else ()
+    return {name for run in runs if hasattr(run, "font") for name in _name_font(run.font)}
+
+
+def name_xlsx_style(cell: Any) -> set[str]:
+    """Return the formats of an Excel cell's style."""
     fill = cell.fill.fgColor if getattr(cell.fill, "patternType", None) else None
-    names = _name_fonts(cell.value, cell.font) | _name_xlsx_color("fill", fill)
+    names = _name_font(cell.font) | _name_xlsx_color("fill", fill)
     others = {
         "gradient fill": cell.fill.tagname == "gradientFill",
         STRUCK: cell.border.diagonalUp or cell.border.diagonalDown,
@@ -89,7 +88,7 @@ def read_xlsx_inline_formats(archive: ZipFile, part: str) -> dict[Address, set[s
     for cell in fromstring(xml).iterfind(".//{*}c[@r]"):
         for text in cell.iterfind("{*}is"):
             runs = CellRichText.from_tree(cast(Any, text))
-            formats[_parse_address(cell.attrib["r"])] = _name_fonts(runs)
+            formats[_parse_address(cell.attrib["r"])] = name_xlsx_runs(runs)
     return formats
 
 

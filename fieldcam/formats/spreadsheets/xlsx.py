@@ -14,7 +14,8 @@ from zipfile import ZipFile
 from fieldcam._util.limits import LAST_ROW, MAX_CELLS, MAX_ROWS, MAX_SHEETS, MAX_UNPACKED_BYTES, MIB
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.formats import (
-    name_xlsx_formats,
+    name_xlsx_runs,
+    name_xlsx_style,
     read_xlsx_comments,
     read_xlsx_inline_formats,
     read_xlsx_texts,
@@ -115,14 +116,21 @@ def _parse_xlsx_sheet(
     file: str, archive: ZipFile, values: ReadOnlyWorksheet, formulas: Set[Address]
 ) -> Sheet:
     """Convert an Excel worksheet that was loaded with its formulas' computed values."""
+    from openpyxl.cell.read_only import EmptyCell
+
     title = values.title.strip()
     name = f"{file}, sheet {title}"
     dates: set[str] = set()
     part = vars(values)["_worksheet_path"]
     formats = read_xlsx_inline_formats(archive, part)
+    styles: dict[bytes, set[str]] = {}  # Naming a style takes as long as parsing a cell.
 
-    def read(address: Address, cell: ReadOnlyCell) -> str:
-        names = name_xlsx_formats(cell)
+    def read(address: Address, cell: ReadOnlyCell | EmptyCell) -> str:
+        if isinstance(cell, EmptyCell):  # It fills a gap in the row.
+            return ""
+        if (style := bytes(cell.style_array)) not in styles:
+            styles[style] = name_xlsx_style(cell)
+        names = styles[style] | name_xlsx_runs(cell.value)
         if is_formula := address in formulas:
             names.add(FORMULA)
         if names:
