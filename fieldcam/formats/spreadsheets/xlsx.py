@@ -38,6 +38,9 @@ if TYPE_CHECKING:
 _NUMBERED_ROW = b'<row r="'
 """Removing a row without a number would move the later ones."""
 _EMPTY_ROW = re.compile(_NUMBERED_ROW + rb"[^>]*(?:/>|>(?:<c [^>]*(?:/>|></c>))*</row>)")
+_CELLS_START = b"<sheetData>"
+_ANY_SIZE = b'<dimension ref="A1"/>'
+"""If a sheet declares no size, openpyxl parses all of it once more in search of one."""
 _FORMULA_END = re.compile(rb"[/:]f>")
 _STRICT = re.compile(rb"http://purl\.oclc\.org/ooxml/(\w+)/")
 """The namespaces of Strict Open XML (ISO/IEC 29500), whose cells are those of ordinary Excel."""
@@ -94,7 +97,7 @@ def _repack(name: str, data: bytes) -> bytes:
             rows = cells = 0
             with archive.open(member) as source, copy.open(member, "w") as target:
                 while block := source.read(MIB):
-                    kept = _drop_empty_rows(block)
+                    kept = _drop_empty_rows(block).replace(_CELLS_START, _ANY_SIZE + _CELLS_START)
                     target.write(_STRICT.sub(rb"http://schemas.openxmlformats.org/\1/2006/", kept))
                     rows += kept.count(b"</row>")
                     cells += kept.count(b"<c ")
