@@ -46,7 +46,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.ODD_YEAR: ("A visit is far in the past: {items}.", _FIX_DATE),
     Code.LONG_INTERVAL: ("Visits are months apart: {items}.", _FIX_DATE),
     Code.ANALYZED_DIFFERENTLY: (
-        "Tag {items} was analyzed with different networks or methods, which can look like growth.",
+        "The analysis of {named_tags} used different networks or methods, which can mimic growth.",
         "Run `fieldcam reprocess --use`.",
     ),
     Code.MIXED_CALIBRATIONS: (
@@ -62,19 +62,19 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Check their lists, or retake them.",
     ),
     Code.UNANSWERED_QUESTIONS: (
-        "Tag {items} has a list that needs a check.",
+        "The list needs a check at {named_tags}.",
         "Correct it on its photo, and confirm it.",
     ),
     Code.EMPTY_SCANS: (
-        "Tag {items} showed no fruit, or perhaps another cluster's.",
+        "The photos of {named_tags} showed no fruit, or perhaps another cluster's.",
         "Say whether it is bare, or circle it again.",
     ),
     Code.REJECTED_FIRST_LIST: (
-        "Tag {items} is left out, because its first list was marked as wrong.",
+        "The forecast leaves out {named_tags}, whose first list was marked as wrong.",
         "Reopen that list if its fruit has dropped since. Leaving it out overstates the crop load.",
     ),
     Code.UNMATCHED_CALIPERS: (
-        "Caliper entries are not tied to the fruit of the earlier photos at tag {items}.",
+        "Caliper entries are not tied to the fruit of the earlier photos at {named_tags}.",
         "Correct the earlier list, or enter today's sheet again beside its photo.",
     ),
     Code.COUNTS_DIFFER: (
@@ -82,7 +82,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Add missed fruitlets and remove false ones.",
     ),
     Code.BARE_TREE: (
-        "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",
+        "The forecast takes {named_trees} as not measured, because no fruitlet is left there.",
         "If the fruit really fell, answer the question about bare trees.",
     ),
     Code.IMPOSSIBLE_SIZES: (
@@ -90,22 +90,22 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Check and correct.",
     ),
     Code.SUSPECT_TREE: (
-        "Tree {items} grew much faster than all others, or not at all, and was excluded.",
+        "The forecast leaves out {named_trees}, which grew much faster than others, or not at all.",
         "Check the instrument, and that no sizes were copied.",
     ),
     Code.SUSPECTED_TYPO: ("Excluded {sizes} as implausible ({items}).", "Check and correct."),
     Code.ODD_BLOOM: ("A bloom count is far above the other trees': {items}.", "Check it."),
     Code.ODD_TRUNK: ("A trunk girth is far from the other trees': {items} cm.", "Check it."),
     Code.MIXED_UP_CLUSTERS: (
-        "Tag {items} seems to have other fruit than before.",
+        "There seems to be other fruit than before at {named_tags}.",
         "Check whether a tag was moved.",
     ),
     Code.TAGS_CHANGED: (
-        "Tag {items} is new, and another cluster has vanished.",
+        "The earlier visit lacks {named_tags}, and another cluster has vanished.",
         "If it was retagged, give it its old number.",
     ),
     Code.MIXED_INSTRUMENTS: (
-        "Tag {items} was measured with two different instruments.",
+        "Two different instruments measured {named_tags}.",
         "Use one instrument on both visits.",
     ),
     Code.NO_BLOOM_COUNT: ("", "Enter the bloom count (flower clusters per tree) and the target."),
@@ -261,9 +261,13 @@ def format_warning(warning: ForecastWarning, in_full: bool = True) -> str:
         names = [name.partition(", ")[2].replace(",", "") for name in names]
     if not in_full and len(names) > MAX_LISTED:
         names[MAX_LISTED - 1 :] = [f"and {len(names) - MAX_LISTED + 1} more"]
+    items = ", ".join(names)
+    plural = "s" if len(names) > 1 else ""
     sentences = [
         template.format(
-            items=", ".join(names),
+            items=items,
+            named_tags=f"tag{plural} {items}",
+            named_trees=f"tree{plural} {items}",
             days=[format_day(item) for item in warning.items if isinstance(item, date)],
             value=warning.value,
             limit=warning.limit,

@@ -20,6 +20,14 @@ def test_every_warning_is_one_line_that_names_no_screen_or_key(code: WarningCode
     assert text.endswith(".") and not re.search(r"\n|[{}]|screen|\([A-Z]\)|Press", text)
 
 
+@pytest.mark.parametrize(
+    ("code", "noun"), [(WarningCode.UNANSWERED_QUESTIONS, "tag"), (WarningCode.BARE_TREE, "tree")]
+)
+def test_several_tags_or_trees_are_plural(code: WarningCode, noun: str) -> None:
+    assert f" {noun} 4" in format_warning(ForecastWarning(code, (4,)))
+    assert f" {noun}s 4, 9" in format_warning(ForecastWarning(code, (4, 9)))
+
+
 @pytest.mark.parametrize("assumption", Assumption)
 def test_every_assumption_has_a_text(assumption: Assumption) -> None:
     assert re.fullmatch(r"[A-Z][^{}:]+: [^{}]+", format_choice(Choice(assumption, (), 7)))
