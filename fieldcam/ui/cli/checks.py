@@ -78,7 +78,7 @@ def _judge_photo(photo: GrabbedPair) -> Check:
     elif brighter < DARK_LEVEL:
         problem = "Both are dark. Remove any lens caps, add light, and aim at something near."
     elif darker > BRIGHT_LEVEL:
-        problem = "Both are overexposed. Aim at something 40 cm away, or reduce the light."
+        problem = "Both are overexposed. Aim at something 35 cm away, or reduce the light."
     elif photo.pairing_problem is not None:
         problem = STEREO_WARNINGS[photo.pairing_problem]
     else:

@@ -27,7 +27,7 @@ STEREO_WARNINGS = {
     " (see docs/how-to/build-a-flash-rig.md). For a side-by-side camera, `fieldcam calibrate`"
     " records the order.",
     ReasonCode.MISPAIRED: "The left and right images show different scenes. Aim at something"
-    " 40 cm away. If this stays, check `layout` in camera.toml, and"
+    " 35 cm away. If this stays, check `layout` in camera.toml, and"
     " whether something is blocking one lens.",
 }
 """The warnings about the order of the left and right images."""
