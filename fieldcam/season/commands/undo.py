@@ -1,6 +1,7 @@
 """Choosing the entry that Undo or Redo means. `fold` decides what follows from that."""
 
 from collections.abc import Collection, Iterable
+from datetime import date
 
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.captures import exclude_passes
@@ -27,33 +28,32 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
     steps = _list_steps(visit)
     if (photo := _find_last_photo(visit, steps)) is not None:
         label = "the photo"
-        tag_id = photo.tag_id
+        tag_id, day = photo.tag_id, photo.day
         scans = visit.now.visit.scans
         if any(photo.id in scan.checked.views for scan in scans):  # Another crew has checked it.
             label = "the photo, with the corrections of its list,"
         visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
     elif steps:
         label = revoke(visit.store, steps[-1], STEP_UNDONE)
-        tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.
+        tag_id, day = _locate(visit, steps[-1])  # Undoing a tag correction changes it.
     else:
         raise CommandRefusedError("There is nothing to undo.")
     if tag_id is None:
         return CommandOutcome(f"Undone: {label}.")
     visit.move_to(tag_id)
-    return CommandOutcome(f"Undone: {label} on {cluster_name(tag_id)}.", reopened=tag_id)
+    return CommandOutcome(f"Undone: {label} on {_name_scan(visit, tag_id, day)}.", reopened=tag_id)
 
 
 def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     """Undo the latest command about one cluster. It discards no photo, and stays where it is."""
-    steps = [entry for entry in _list_steps(visit) if _get_tag(visit, entry) == tag_id]
+    steps = [entry for entry in _list_steps(visit) if _locate(visit, entry)[0] == tag_id]
     if not steps:
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has no change to undo.")
     is_about_photos = steps[-1].events[0].undo_scope is UndoScope.WALK
-    about = visit.now.season.locate_command(steps[-1])
-    assert about is not None  # It has a tag.
+    _, day = _locate(visit, steps[-1])
     label = revoke(visit.store, steps[-1], STEP_UNDONE)
     # The check may show another of the cluster's visits.
-    message = f"Undone: {label} on {cluster_name(tag_id)}, {about.day:%b} {about.day.day}."
+    message = f"Undone: {label} on {_name_dated_scan(tag_id, day)}."
     return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
 
 
@@ -96,7 +96,7 @@ def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     if undo.reason == STEP_UNDONE:
         step = visit.store.journal.find(undo.events[0].parent or "") or undo
         label = step.events[0].undo_label
-    step_tag = _get_tag(visit, step)
+    step_tag, day = _locate(visit, step)
     if tag_id not in (None, step_tag):
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has nothing to redo.")
     visit.store.append(events.Undone(undo.id))
@@ -107,7 +107,7 @@ def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
         return CommandOutcome(f"Redone: {label}.")
     if tag_id is None:
         visit.move_to(step_tag)
-    return CommandOutcome(f"Redone: {label} on {cluster_name(step_tag)}.")
+    return CommandOutcome(f"Redone: {label} on {_name_scan(visit, step_tag, day)}.")
 
 
 def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:
@@ -141,10 +141,19 @@ def _list_steps(visit: OpenVisit) -> list[Entry]:
     return filter_undoable(own, (UndoScope.WALK, UndoScope.FRUITLETS))
 
 
-def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
-    """Return the tag of the cluster that an entry's command is about, or None if there is none."""
+def _locate(visit: OpenVisit, entry: Entry) -> tuple[int | None, date]:
+    """Return the tag that an entry's command is about, or None if there is none, and its day."""
     about = visit.now.season.locate_command(entry)
-    return None if about is None else about.tag_id
+    return (None, visit.now.day) if about is None else (about.tag_id, about.day)
+
+
+def _name_scan(visit: OpenVisit, tag_id: int, day: date) -> str:
+    """Name a cluster, with the day if that is not the one on the walk's screen."""
+    return cluster_name(tag_id) if day == visit.now.day else _name_dated_scan(tag_id, day)
+
+
+def _name_dated_scan(tag_id: int, day: date) -> str:
+    return f"{cluster_name(tag_id)}, {day:%b} {day.day}"
 
 
 def _find_last_photo(visit: OpenVisit, steps: list[Entry]) -> Capture | None:

@@ -15,10 +15,10 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import retake
-from fieldcam.season.commands.checks import mark_same_cluster, match, remove
+from fieldcam.season.commands.checks import Pick, mark_same_cluster, match, remove
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to
-from fieldcam.season.commands.undo import undo_in_cluster, undo_last
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import build_record, load_clusters
 from fieldcam.types import Answer, Presence, ReasonCode, Status
@@ -83,6 +83,14 @@ def test_match_swaps_two_fruitlets_until_it_is_undone(second: OpenVisit) -> None
     assert get_forecast_input(second)[:2] == [[9, before[2]], [8.5, before[1]]]
     assert apply(second, do(undo_last)) == "Undone: the correction on tag 11."
     assert get_sizes(second) == before
+
+
+@pytest.mark.integration
+def test_undo_and_redo_name_the_day_of_another_visit(second: OpenVisit) -> None:
+    day = min(second.now.season.visits)
+    remove(second, Pick.of(TAG_ID, day, second.now.season.load_list(TAG_ID, day).find(4)))
+    assert apply(second, do(undo_last)) == "Undone: the correction on tag 11, May 21."
+    assert apply(second, do(redo)) == "Redone: the correction on tag 11, May 21."
 
 
 @pytest.mark.integration
