@@ -65,15 +65,14 @@ class _RunSummary:
     analyzed: int
     """The number analyzed in this run. The others have a result from an earlier one."""
     problems: tuple[ReprocessOutcome, ...]
-    differing: int
-    """The number of captures whose active result was a different one."""
     before: ResultTotals
     """The totals over the captures that have both results, as for `after`."""
     after: ResultTotals
     lists: Sequence[ListChange]
     """The lists that the new results change, or would change."""
-    activation: Activation | None
-    """None if the new results were not activated."""
+    activation: Activation
+    """What activating the new results did, or would do."""
+    is_in_use: bool
 
 
 def reprocess(
@@ -165,7 +164,8 @@ def _revert(store: Store, block: str | None, as_json: bool) -> None:
 
     activation = activate_results(store, _list_candidates(store, block, None))
     if as_json:
-        emit_json(_activation_to_dict(activation))
+        unmatched = [capture.name for capture in activation.unmatched]
+        emit_json({"changed": activation.captures, "unmatched": unmatched})
     else:
         changed = f"Photos whose active result changed: {activation.captures}."
         emit(
@@ -184,6 +184,7 @@ def _finish_run(
     from fieldcam.workflows.reprocessing.reanalysis import (
         activate_results,
         compute_totals,
+        preview_activation,
         preview_results,
     )
 
@@ -197,13 +198,11 @@ def _finish_run(
         captures=len(captures),
         analyzed=len(outcomes) - len(problems),
         problems=problems,
-        differing=sum(
-            candidate.new_result not in (None, candidate.capture.result) for candidate in captures
-        ),
         before=compute_totals((season, before) for season, before, _ in both),
         after=compute_totals((season, after) for season, _, after in both),
         lists=preview_results(store, captures),
-        activation=activate_results(store, captures) if use else None,
+        activation=activate_results(store, captures) if use else preview_activation(captures),
+        is_in_use=use,
     )
 
 
@@ -357,10 +356,11 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
     if done.captures == len(done.problems):
         return
     yield from ("", *format_table(_compare_totals(done.before, done.after), "<>>"), "")
-    if not done.differing:
+    if not done.activation.captures:
         yield ALREADY_ACTIVE_MESSAGE
-    elif done.activation is None:
+    elif not done.is_in_use:
         yield from _format_lists(done.lists, "would change")
+        yield from _format_unmatched(done.activation, "new")
         yield INACTIVE_MESSAGE
     else:
         yield from _format_lists(done.lists, "changed")
@@ -388,12 +388,14 @@ def _format_lists(changes: Sequence[ListChange], verb: str) -> Iterator[str]:
     yield "--json has all of them.\n" if len(changes) > SHOWN_LISTS else ""
 
 
-def _format_unmatched(activation: Activation | CalibrationChange) -> Iterator[str]:
-    """Yield the photos whose corrections find no fruit in the active result."""
+def _format_unmatched(
+    activation: Activation | CalibrationChange, which: str = "active"
+) -> Iterator[str]:
+    """Yield the photos whose corrections find no fruit in the active result, or the new one."""
     if activation.unmatched:
         yield (
             "In these photos, a fruitlet that was removed or matched by hand is missing from the"
-            " active result:"
+            f" {which} result:"
         )
         yield from (f"  {capture.name}" for capture in activation.unmatched)
 
@@ -433,12 +435,7 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
             }
             for change in done.lists
         ],
-        "in_use": done.activation is not None,
-        **_activation_to_dict(done.activation),
+        "in_use": done.is_in_use,
+        "changed": done.activation.captures if done.is_in_use else 0,
+        "unmatched": [capture.name for capture in done.activation.unmatched],
     }
-
-
-def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
-    """Convert an activation to JSON. None means that no results were activated."""
-    unmatched = [capture.name for capture in activation.unmatched] if activation else []
-    return {"changed": activation.captures if activation else 0, "unmatched": unmatched}

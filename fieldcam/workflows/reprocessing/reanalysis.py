@@ -171,16 +171,22 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
     Raises:
         CorruptResultError: If one of those results is unreadable. Nothing is changed.
     """
+    activation = preview_activation(candidates)
+    chosen = _choose_results(candidates)
+    for season in chosen:
+        store.save_lists(season)  # Going back must find the lists as they are now.
+    store.transact(lambda: [store.append(*choices) for choices in chosen.values()])
+    return activation
+
+
+def preview_activation(candidates: Sequence[Candidate]) -> Activation:
+    """Return or raise what `activate_results` would, without changing anything."""
     changing = _select_changing(candidates)
     unmatched = tuple(
         candidate.capture
         for candidate, result in changing
         if has_lost_fruit(candidate.season, candidate.capture, result)
     )
-    chosen = _choose_results(candidates)
-    for season in chosen:
-        store.save_lists(season)  # Going back must find the lists as they are now.
-    store.transact(lambda: [store.append(*choices) for choices in chosen.values()])
     return Activation(len(changing), unmatched)
 
 

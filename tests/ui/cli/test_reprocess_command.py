@@ -44,6 +44,7 @@ def test_forecast_changes_only_after_activation(capsys: Capture, field: Path) ->
     (sized,) = [line.split()[2:] for line in out.splitlines() if "fruitlets sized" in line]
     assert sized == ["16", "12"]
     assert "4 fruitlet lists would change." in out and "4 to 3" in out
+    assert "by hand is missing from the new result:" in out
     assert smallest_mm(capsys, field) == before
 
     code, out, _ = run(capsys, "reprocess", "--data", field, "--use")
@@ -70,7 +71,7 @@ def test_json_matches_text(capsys: Capture, field: Path) -> None:
     found = json.loads(out)
     assert (found["captures"], found["analyzed"], found["problems"]) == (4, 4, [])
     assert (found["before"]["sized"], found["after"]["sized"]) == (16, 12)
-    assert (found["in_use"], found["changed"]) == (False, 0)
+    assert (found["in_use"], found["changed"], len(found["unmatched"])) == (False, 0, 4)
     proposed = found["lists"]
     sizes = [(len(each["before"]["sizes_mm"]), len(each["after"]["sizes_mm"])) for each in proposed]
     assert sizes == [(4, 3)] * 4
