@@ -29,9 +29,9 @@ class ReviewView:
 
     @property
     def title(self) -> tuple[str, ...]:
-        """The cluster, its tree and the day."""
+        """The day, the cluster and its tree. A narrow phone cuts off the end."""
         tag_id, day = self.subject
-        return *reversed(name_place(self.state.route, tag_id)), format_day(day or self.state.day)
+        return format_day(day or self.state.day), *reversed(name_place(self.state.route, tag_id))
 
     @property
     def progress(self) -> str:
