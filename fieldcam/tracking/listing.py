@@ -227,6 +227,7 @@ def _list_fruitlet(
         confidence=today.sighting.confidence,
         entry_number=today.entry_number,
         is_added=today.made_by is Author.PERSON and today.is_present,
+        is_gained=today.is_gained,
         is_fall_stated=today.made_by is Author.PERSON and not (today.is_present or today.answer),
         found_as=found_as,
         is_circled=today.is_circled,

@@ -150,6 +150,8 @@ class ListedFruitlet:
     """
     is_added: bool = False
     """Whether a person put it on the list."""
+    is_gained: bool = False
+    """Whether it is there although an earlier list ruled it out."""
     is_fall_stated: bool = False
     """Whether a person who confirmed the list said that it fell."""
     found_as: int | None = None

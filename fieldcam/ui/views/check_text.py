@@ -29,7 +29,7 @@ DISAGREEMENTS = {
     Disagreement.LOST_FRUIT: "A listed fruitlet is no longer detected.",
     Disagreement.OTHER_VIEWS: "Later photos show other fruit.",
     Disagreement.NEW_ABSENCE: "Another fruitlet of the last visit is missing.",
-    Disagreement.GAINED_FRUIT: "It has fruit that an earlier check ruled out.",
+    Disagreement.GAINED_FRUIT: "An earlier check ruled out {gained}.",
     Disagreement.CALIPERS: "Its caliper entries are not tied to the earlier photos.",
     Disagreement.EARLIER_CHANGED: "The last visit's list was corrected. Check the matches.",
 }
@@ -44,7 +44,9 @@ def format_reason(listed: FruitletList) -> str:
     if listed.is_link_in_doubt:
         return LINK_QUESTION
     if listed.disagreements:
-        return f"{DISAGREEMENTS[listed.disagreements[0]]} {TAP_HINT}"
+        gained = [row for row in listed.fruitlets if row.is_gained]
+        numbers = format_numbers(gained) if gained else "some of its fruit"
+        return f"{DISAGREEMENTS[listed.disagreements[0]].format(gained=numbers)} {TAP_HINT}"
     if listed.ambiguity is not None:
         return f"{AMBIGUITIES[listed.ambiguity]} {TAP_HINT}"
     if listed.is_empty:

@@ -47,6 +47,7 @@ from fieldcam.types.fruitlet_lists import MOVES, Ambiguity, FruitletList, NextSt
 from fieldcam.types.results import PointPx, SpanPx, find_tapped
 from fieldcam.types.stored_lists import Outline
 from fieldcam.ui.views.check.view import Control
+from fieldcam.ui.views.check_text import format_reason
 from fieldcam.workflows.walk.messages import Measured
 
 pytestmark = pytest.mark.integration
@@ -542,3 +543,10 @@ def test_two_crews_lists_conflict_if_their_fruit_differs(
         if is_conflict:
             open_check(visit).press(Control.CONFIRM)
         assert not (visit.now.season.conflicts or visit.now.load_list(TAG).needs_check)
+
+
+def test_fruit_that_was_ruled_out_is_named_and_compared_first(made: StoredWalk) -> None:
+    open_check(scan(made, 0, ring()[:5])).press(Control.CONFIRM)
+    check = open_check(scan(made, 4, later(ring())))
+    assert format_reason(check.listed).startswith("An earlier check ruled out number 6.")
+    assert check.press(Control.CLOSE_UPS).chosen == 6

@@ -50,14 +50,13 @@ class PairReview:
     def __init__(
         self, browser: PhotoBrowser, send: SendCommand, rematch: Callable[[ListedFruitlet], None]
     ) -> None:
-        """Begin with the uncertain matches. `rematch` asks which earlier fruitlet a row is."""
+        """Begin with the uncertain rows. `rematch` asks which earlier fruitlet a row is."""
         assert browser.photos is not None
         self._browser = browser
         self._send = send
         self._rematch = rematch
         rows = (pair.now.row for pair in browser.photos.comparison.pairs)
-        ranked = sorted(rows, key=lambda row: (not row.is_uncertain, not (row.before and row.refs)))
-        self._order = [_identify(row) for row in ranked]
+        self._order = [_identify(row) for row in sorted(rows, key=_rank)]
         self._index = 0
         self._is_finished = False
 
@@ -131,6 +130,11 @@ class PairReview:
         same = Action(Control.MATCH, "Same", partial(self._accept, row), needs_look=True)
         sentence = "Its match is uncertain. Is it the same fruitlet?"
         return Band(Tone.ASK, f"? {headline}", sentence), (same, different)
+
+
+def _rank(row: ListedFruitlet) -> tuple[bool, bool, bool]:
+    """Sort uncertain matches first, then fruit that was ruled out, and then the other pairs."""
+    return not row.is_uncertain, not row.is_gained, not (row.before and row.refs)
 
 
 def _identify(row: ListedFruitlet) -> Target:
