@@ -3,6 +3,7 @@
 Sizes and counts are those of the fruitlet lists, so the screens show the data behind the forecast.
 """
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import date, timedelta
@@ -150,8 +151,11 @@ def load_last_scan(season: StoredSeason, tag_id: int, today: date) -> LastScan:
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:
     """Load the fullest photo of a cluster's last earlier list with fruit in its views, if any."""
     for on, listed in reversed(season.load_lists(tag_id).by_day.items()):
-        if on < day and listed.best_view and any(row.refs for row in listed.fruitlets):
-            return DisplayedCapture.load(season, season.captures[listed.best_view])
+        shown = Counter(ref.view for row in listed.fruitlets for ref in row.refs)
+        if on < day and listed.best_view and shown:
+            # The best view may lack a fruitlet, because it also shows what could be added.
+            fullest = max((listed.best_view, *shown), key=shown.__getitem__)
+            return DisplayedCapture.load(season, season.captures[fullest])
     return None
 
 

@@ -550,3 +550,13 @@ def test_fruit_that_was_ruled_out_is_named_and_compared_first(made: StoredWalk) 
     check = open_check(scan(made, 4, later(ring())))
     assert format_reason(check.listed).startswith("An earlier check ruled out number 6.")
     assert check.press(Control.CLOSE_UPS).chosen == 6
+
+
+def test_earlier_photo_is_the_one_with_the_most_listed_fruit(made: StoredWalk) -> None:
+    crowd = [Sphere(10 + k.id, k.center_mm * 0.8 + (90, 48, 5), 6.0) for k in ring()[:5]]
+    scan(made, 0, [*ring()[:5], *crowd], [0, 35])
+    first = scan(made, 0, ring(), [-35]).now.load_list(TAG)
+    assert first.best_view != first.used[-1] and len(first.fruitlets) == 6
+    check = open_check(scan(made, 4, later(ring())))
+    check.select(1)
+    assert check.press(Control.MATCH).earlier.shown.id == first.used[-1]
