@@ -41,7 +41,7 @@ ROW = ("row", "tree_row", "row_id")
 TREE = ("tree", "tree_id")
 REPLICATE = ("replicate", "rep", "rep.", "replication", "replicate_id", "rep_id")
 UNKNOWN_WORDS = frozenset({"", "na", "n/a", "nan", "#n/a", "-", ".", "?"})
-"""What stands for an unknown replicate, bloom count or trunk size, in lowercase."""
+"""What stands for an unknown row, replicate, bloom count or trunk size, in lowercase."""
 _NAME_PART = re.compile(r"\d+|[^\W\d_]+|[^\s_.:#/-]")
 """A number, a word or a sign in the name of a tree or a row. The separators don't matter."""
 _NAME_PREFIXES = frozenset({"tree", "row", "no", "nr", "number"})
@@ -360,6 +360,7 @@ def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
     columns = (table.column(names) for names in (ROW, TREE, REPLICATE))
     labels = (normalize_label(row.name(column)) if column else "" for column in columns)
     orchard_row, tree, replicate = labels
+    orchard_row = "" if orchard_row.lower() in UNKNOWN_WORDS else orchard_row
     replicate = "" if replicate.lower() in UNKNOWN_WORDS else replicate
     return TreeRef(row.location, orchard_row, tree or replicate, replicate)
 
@@ -404,7 +405,8 @@ def make_tree_names(trees: Sequence[TreeRef]) -> tuple[list[str], str]:
     If tree numbers restart in each row, tree 1 of row 2 becomes 2-1.
 
     Raises:
-        InputError: If the `row` column could be either orchard rows or line numbers.
+        InputError: If the `row` column could be either orchard rows or line numbers, or if a
+            tree has a row on only some of its lines.
     """
     rows_of: dict[str, set[str]] = {}
     for ref in trees:
@@ -412,6 +414,12 @@ def make_tree_names(trees: Sequence[TreeRef]) -> tuple[list[str], str]:
     again = next((tree for tree, rows in rows_of.items() if tree and len(rows) > 1), None)
     if again is None:
         return [ref.tree for ref in trees], ""
+    for ref in trees:
+        if ref.tree and not ref.row and len(rows_of[ref.tree]) > 1:
+            raise InputError(
+                f"{ref.location}: the row of tree {ref.tree} is missing.",
+                "Enter it, because other lines give that tree number a row.",
+            )
     lines = list({ref.location: ref for ref in trees}.values())
     if len({ref.row for ref in lines}) == len(lines) > 2:
         _, second, *_ = (ref for ref in lines if ref.tree == again)

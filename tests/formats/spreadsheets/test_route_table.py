@@ -63,6 +63,8 @@ BAD = {
     " line. It could be a line number, or tree 1 could be a different tree in each row.",
     b"tree,tag\n1,17\n2,18\n1,19\n2,20\n": "route.csv, line 4: tree 1 appears again after"
     " tree 2. It could be the same tree, or a different one if the numbering restarts in each row.",
+    b"row,tree,tag\n,1,17\n1,1,18\n": "route.csv, line 2: the row of tree 1 is missing.",
+    b"row,tree,tag\n1,1,17\nn/a,1,18\n": "route.csv, line 3: the row of tree 1 is missing.",
     b"": "route.csv is empty. It needs the columns tree and tag",
     b"tree,tag\n": "route.csv contains no tags. It needs",
     b"a,b,c\n1,2,3\n": "route.csv has no route header. It begins with 'a b c'.",
