@@ -4,6 +4,7 @@ import csv
 import re
 from collections.abc import Iterator, Sequence
 from io import BytesIO
+from itertools import islice
 from pathlib import Path
 from statistics import median
 from zipfile import ZipFile
@@ -91,7 +92,8 @@ def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple
 
 def _detect_separator(lines: Sequence[str]) -> str:
     """Return the separator with the highest median count per line, which ignores titles."""
-    first = [line for line in lines if line.strip()][:MAX_TITLE_ROWS]
+    divided = (line for line in lines if any(separator in line for separator in _SEPARATORS))
+    first = list(islice(divided, 2 * MAX_TITLE_ROWS + 1))  # So titles are the minority.
     if not first:
         return ","
     return max(_SEPARATORS, key=lambda separator: median(line.count(separator) for line in first))

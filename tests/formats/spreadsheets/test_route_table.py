@@ -24,6 +24,7 @@ GOOD = {
     "has no route header. It begins with": b"1,10\n1,11\n2,20\n",
     "a line that says the separator": b"sep=;\r\ntree;tag\r\n1;10\r\n1;11\r\n2;20\r\n",
     "a title": b"Gala, block 7;;\n\nTree;Tag;Note\n1;10;by the road, left\n1;11;\n2;20;\n",
+    "many titles": b"Gala\n" * 20 + b"tree,tag\n1,10\n1,11\n2,20\n",
     "UTF-16, as Excel calls Unicode": "tree\ttag\n1\t10\n1\t11\n2\t20\n".encode("utf-16"),
     "numbers of a spreadsheet": b"Tree No.,Tag ID\n1.0,10.0\n1.0,11.0\n2.0,20.0\n",
     "rows of trees with names of their own": b"row,tree,tag\n1,1,10\n1,1,11\n2,2,20\n",
