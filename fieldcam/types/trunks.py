@@ -22,7 +22,7 @@ def parse_girth_mm(text: str) -> float:
     Raises:
         InputError: If the text is invalid or the size is implausible.
     """
-    parsed = _GIRTH_PATTERN.fullmatch(text.strip())
+    parsed = _GIRTH_PATTERN.fullmatch(" ".join(text.split()))
     if parsed is None:
         raise InputError(f"{text.strip() or 'An empty value'} is not a trunk size. {_GIRTH_HINT}")
     if not parsed["unit"]:

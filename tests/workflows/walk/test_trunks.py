@@ -11,6 +11,7 @@ from fieldcam.workflows.walk.setup import format_typical_load
     ("written", "expected_mm"),
     [
         ("12.6 cm", 126.0),
+        ("12.6\N{NO-BREAK SPACE}cm", 126.0),
         ("12,6cm", 126.0),
         ("126 mm", 126.0),
         ("5 in", 127.0),
