@@ -115,6 +115,8 @@ MAX_SIZES = 200_000
 """The cells for sizes in a caliper table, filled or not."""
 MAX_DATES = 100
 """Per caliper table. That is a visit a day from bloom to harvest."""
+MAX_GROUPS = 200
+"""More blocks or treatments come from a column that names something smaller than a tree."""
 MAX_ROUTE_ROWS = 5_000
 """There are 587 tags, and a route may also have titles and totals."""
 

@@ -48,9 +48,9 @@ def test_reference_states_the_limits() -> None:
     stated = [int(digits.replace(",", "")) for digits in re.findall(r"\d[\d,]*\b", section)]
     in_mb = limits.MAX_UNPACKED_BYTES, limits.MAX_XLS_BYTES
     assert stated == [
-        *(limits.MAX_FRUITS, limits.MAX_DATES, limits.MAX_SIZES),
+        *(limits.MAX_FRUITS, limits.MAX_DATES, limits.MAX_SIZES, limits.MAX_GROUPS),
         limits.MAX_ROUTE_ROWS,
-        *(limits.MAX_ROWS, limits.MAX_COLUMNS, limits.MAX_CELLS),
+        *(limits.MAX_ROWS, limits.MAX_COLUMNS, limits.MAX_CELLS, limits.MAX_TITLE_ROWS),
         limits.MAX_TEXT_BYTES / limits.MIB,
         *(limits.MAX_SHEETS, *(size / limits.MIB for size in in_mb)),
         *(limits.MAX_PIXELS / 1e6, limits.IMAGE.max_bytes / limits.MIB),

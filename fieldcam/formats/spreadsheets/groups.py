@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
 
+from fieldcam._util.limits import MAX_GROUPS
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.formats.spreadsheets.dates import is_date_like, strip_time
@@ -27,8 +28,6 @@ from fieldcam.formats.spreadsheets.trees import is_treatment_heading
 from fieldcam.types.blocks import GROUP_SEPARATOR, Group
 
 MAX_LISTED_GROUPS = 30
-MAX_GROUPS = 200
-"""More groups than this come from a column that names something smaller than a tree."""
 _GROUP_COLUMN = re.compile(
     r"(?:(?:apple|orchard|spray|thinning)_)?"
     r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatments?|trt|tmt|treat|thinner|group"
@@ -143,6 +142,8 @@ def _choose(
         else f'{file_name} has no group "{wanted}". Its groups are:'
     )
     hint = f"Choose one, for example with --block {listed[0]}."
+    if len(matches) > MAX_GROUPS:
+        hint = f"The limit is {MAX_GROUPS} at a time. {hint}"
     if len(matches) > 1 and "sheet" not in headings:
         hint += " If they are one block, delete that column."
     raise SeveralGroupsError(f"{message} {names}.", hint, labels)
