@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 import numpy as np
 import numpy.typing as npt
+from threadpoolctl import threadpool_limits
 
 from fieldcam.growth.rates import Growth, SizingNoise
 from fieldcam.types import Floats
@@ -80,9 +81,10 @@ def estimate_distributions(likelihood: F32, weights: Floats) -> F32:
     weight = weights.astype(np.float32)
     steps = likelihood.shape[1]
     found = np.full((len(weight), steps), 1.0 / steps, np.float32)
-    for _ in range(EM_STEPS):
-        found *= (weight / (found @ likelihood.T)) @ likelihood
-        found /= found.sum(axis=1, keepdims=True)
+    with threadpool_limits(1, "blas"):  # More threads would mostly spin between these products.
+        for _ in range(EM_STEPS):
+            found *= (weight / (found @ likelihood.T)) @ likelihood
+            found /= found.sum(axis=1, keepdims=True)
     return found
 
 
