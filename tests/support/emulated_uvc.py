@@ -31,7 +31,7 @@ import numpy as np
 
 from fieldcam.types import ImageU8
 
-from .emulated_camera.plugged_bus import PRELOAD
+from .emulated_camera.plugged_bus import build_environment
 from .emulated_camera.sysfs import UNREADABLE
 
 GAIN, EXPOSURE_MODE, EXPOSURE = 0x00980913, 0x009A0901, 0x009A0902
@@ -290,7 +290,7 @@ class VideoBus:
 
     @property
     def environment(self) -> dict[str, str]:
-        return {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
+        return build_environment(self.root)
 
     def add_usb_device(self, port: str, usb_id: str, **attributes: object) -> Path:
         """Make a device appear in sysfs, and return its folder."""

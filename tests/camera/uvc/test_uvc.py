@@ -79,8 +79,8 @@ def bus() -> Iterator[VideoBus]:
 @pytest.fixture
 def app(bus: VideoBus, monkeypatch: pytest.MonkeyPatch) -> Iterator[FunctionProcess]:
     with monkeypatch.context() as patch:
-        for name in ("LD_PRELOAD", "UMOCKDEV_DIR"):
-            patch.setenv(name, bus.environment[name])
+        for name, value in bus.environment.items():
+            patch.setenv(name, value)
         patch.setenv("PYTHONPATH", str(Path(__file__).parents[2]), prepend=":")
         process = FunctionProcess()
     with process:
@@ -119,6 +119,19 @@ def test_the_cameras_own_bytes_are_stored_once(
     preview = app.call(App.preview)
     assert preview is not None and preview.flash_ready is None
     assert np.abs(preview.left.astype(int) - scene[::3, :320:3]).mean() < 2
+
+
+def test_the_emulator_keeps_a_camera_open_while_a_process_is_started(bus: VideoBus) -> None:
+    bus.plug(Camera(JPEG))
+    query_capabilities = 0x80685600
+    script = f"""
+import fcntl, os, subprocess
+video = os.open("/dev/video0", os.O_RDWR)
+subprocess.run(["true"])
+print(fcntl.ioctl(video, {query_capabilities}, bytes(104))[:8].decode())
+"""
+    driver = subprocess.check_output([sys.executable, "-c", script], env=bus.environment)
+    assert driver == b"uvcvideo\n"
 
 
 @pytest.mark.parametrize("has_timestamps", [True, False])

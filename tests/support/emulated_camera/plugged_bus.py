@@ -34,6 +34,15 @@ def find_unsupported_reason() -> str | None:
     return "umockdev's preload is not installed (apt install umockdev libumockdev0)"
 
 
+def build_environment(root: Path) -> dict[str, str]:
+    """Return the variables with which a process sees the devices that are emulated in a folder."""
+    variables = {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(root)}
+    if not sysconfig.get_config_var("HAVE_CLOSE_RANGE"):
+        paths = str(Path(__file__).with_name("without_vfork")), variables.get("PYTHONPATH")
+        variables["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
+    return variables
+
+
 class PluggedBus:
     """A server that exposes a bus to processes started with `environment`."""
 
@@ -63,11 +72,7 @@ class PluggedBus:
     @property
     def environment(self) -> dict[str, str]:
         """The environment variables for processes that should see the bus."""
-        variables = {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
-        if not sysconfig.get_config_var("HAVE_CLOSE_RANGE"):
-            paths = str(Path(__file__).with_name("without_vfork")), variables.get("PYTHONPATH")
-            variables["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
-        return variables
+        return build_environment(self.root)
 
     def close(self) -> None:
         """Stop the server; call this after all clients have exited."""

@@ -111,7 +111,9 @@ def pair_with_truth(
 
 
 @pytest.mark.timeout(900)
-def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
+def test_from_plugging_in_to_a_measured_cluster(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     if reason := find_unsupported_reason():
         skip_unless_required(reason)
     captures = {
@@ -123,9 +125,9 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
     boards = [join_swapped(*photo) for photo in hold_board(truth)]
     for frame in boards:  # This makes each change of the pose immediate.
         camera.encode(frame, camera.formats[0])
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
     with VideoBus() as bus:
-        tests = str(Path(__file__).parents[2])
-        environment = {**bus.environment, "FIELDCAM_DATA": str(data), "PYTHONPATH": tests}
+        environment = {**bus.environment, "FIELDCAM_DATA": str(data)}
 
         def run(*argv: object) -> str:
             return subprocess.check_output([*map(str, argv)], env=environment, text=True)
