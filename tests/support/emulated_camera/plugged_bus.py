@@ -38,7 +38,7 @@ def build_environment(root: Path) -> dict[str, str]:
     """Return the variables with which a process sees the devices that are emulated in a folder."""
     variables = {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(root)}
     if not sysconfig.get_config_var("HAVE_CLOSE_RANGE"):
-        paths = str(Path(__file__).with_name("without_vfork")), variables.get("PYTHONPATH")
+        paths = str(Path(__file__).with_name("for_old_linux")), variables.get("PYTHONPATH")
         variables["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
     return variables
 
