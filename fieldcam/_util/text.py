@@ -1,9 +1,10 @@
-"""Helpers for formatting and parsing names, numbers and tables."""
+"""Helpers for formatting and parsing names, numbers, days and tables."""
 
 import math
 import re
 import unicodedata
 from collections.abc import Sequence
+from datetime import date
 
 from fieldcam.errors import InputError
 
@@ -16,6 +17,11 @@ _THOUSANDS = re.compile(r"[1-9]\d{0,2}(,\d{3})+", re.ASCII)
 def format_count(count: int, noun: str) -> str:
     """Format a count such as "1 tag" or "2 tags", for nouns with a regular plural."""
     return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
+def format_day(day: date) -> str:
+    """Return a day without its year, such as "May 7"."""
+    return f"{day:%b} {day.day}"
 
 
 def is_valid_name(text: str) -> bool:

@@ -6,7 +6,7 @@ Lines have no final period, so that screens can use them as labels. A reason is 
 from collections.abc import Iterator, Sequence
 from itertools import islice
 
-from fieldcam._util.text import format_count, format_interval, format_sd
+from fieldcam._util.text import format_count, format_day, format_interval, format_sd
 from fieldcam.formats.spreadsheets.ledger import LeftOut, Omission
 from fieldcam.formats.spreadsheets.sheets import quote
 from fieldcam.formats.spreadsheets.summary import TableSummary
@@ -39,7 +39,6 @@ from fieldcam.report.growth_warnings import (
     ANSWERS,
     QUESTIONS,
     format_choice,
-    format_day,
     format_flag,
     format_warning,
 )

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import date
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_day
 from fieldcam.formats.spreadsheets.typos import format_typo
 from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, FlaggedSize, GrowthFlag
@@ -306,11 +306,6 @@ def format_choice(choice: Choice) -> str:
 def _count_nouns(count: int) -> dict[str, str]:
     nouns = ("cluster", "fruitlet", "photo", "record", "size", "tree")
     return {f"{noun}s": format_count(count, noun) for noun in nouns}
-
-
-def format_day(day: date) -> str:
-    """Return a day without its year, such as "May 7"."""
-    return f"{day:%b} {day.day}"
 
 
 def format_flag(flagged: FlaggedSize) -> str:

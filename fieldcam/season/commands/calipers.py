@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from datetime import date
 
+from fieldcam._util.text import format_day
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.season.commands import check_diameter, check_tag_id
 from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
@@ -143,7 +144,7 @@ def _question_size(row: CaliperRow, diameter_mm: float, day: date) -> str:
         growth = Growth(last.diameter_mm, diameter_mm, (day - last.day).days)
         if flag_growth(growth, NOISE[SizeSource.CALIPERS]):
             return (
-                f"Fruitlet {row.number} was {last.diameter_mm:.2f} mm on {last.day:%d %b}."
+                f"Fruitlet {row.number} was {last.diameter_mm:.2f} mm on {format_day(last.day)}."
                 f" Is it really {diameter_mm:.2f} mm now?"
             )
     warning = FRUITLET_DIAMETER_MM.format_warning(diameter_mm)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
-from fieldcam._util.text import format_count, format_sd
+from fieldcam._util.text import format_count, format_day, format_sd
 from fieldcam.errors import CorruptResultError
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.errors import CommandRefusedError
@@ -126,7 +126,7 @@ def store_list(
     for other_day in after.unchecked:
         was_dropped = other_day in before.by_day and other_day not in after.by_day
         if other_day != day and (was_dropped or other_day not in before.unchecked):
-            message += f" The list of {other_day:%b} {other_day.day} now needs a check."
+            message += f" The list of {format_day(other_day)} now needs a check."
     return message
 
 
@@ -313,11 +313,9 @@ def mark_other_cluster(visit: OpenVisit, shown: ShownList, day: date) -> Command
         raise CommandRefusedError(LIST_CHANGED)
     edited = open_list(visit, shown.tag_id, day).mark_other_cluster()
     effects = store_list(visit, shown.tag_id, edited, "marked as another cluster")
-    message = f"The list of {day:%b} {day.day} is left out until it is corrected.{effects}"
+    message = f"The list of {format_day(day)} is left out until it is corrected.{effects}"
     if visit.now.season.get_scan(shown.tag_id, day).has_own_sheet:
-        message = (
-            f"The caliper sheet of {day:%b} {day.day} now counts, and not its photos.{effects}"
-        )
+        message = f"The caliper sheet of {format_day(day)} now counts, and not its photos.{effects}"
     return CommandOutcome(message, retaken=shown.tag_id if day == visit.now.day else None)
 
 

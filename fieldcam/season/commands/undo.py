@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable
 from datetime import date
 
+from fieldcam._util.text import format_day
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.captures import exclude_passes
 from fieldcam.season.commands.errors import CommandRefusedError
@@ -153,7 +154,7 @@ def _name_scan(visit: OpenVisit, tag_id: int, day: date) -> str:
 
 
 def _name_dated_scan(tag_id: int, day: date) -> str:
-    return f"{cluster_name(tag_id)}, {day:%b} {day.day}"
+    return f"{cluster_name(tag_id)}, {format_day(day)}"
 
 
 def _find_last_photo(visit: OpenVisit, steps: list[Entry]) -> Capture | None:

@@ -9,9 +9,9 @@ from datetime import date
 from functools import lru_cache
 from math import ceil
 
+from fieldcam._util.text import format_day
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import Rect, Size, encode_jpeg
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
 from fieldcam.report.strip import (
     ASK_FILL,

@@ -3,9 +3,8 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import astuple
 
-from fieldcam._util.text import format_count, format_table
+from fieldcam._util.text import format_count, format_day, format_table
 from fieldcam.report.growth_text import format_percent
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.summary import ForecastSummary, Gauge, GrowthRates, Prediction
 from fieldcam.report.trials import TrialSummary
 

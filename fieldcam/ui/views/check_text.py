@@ -2,8 +2,7 @@
 
 from datetime import date
 
-from fieldcam._util.text import format_count
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_count, format_day
 from fieldcam.season.commands.checks import format_numbers
 from fieldcam.season.queries.strips import PRESENCE_LABELS
 from fieldcam.types import EntryId, Presence

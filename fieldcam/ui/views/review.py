@@ -4,8 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 
-from fieldcam._util.text import format_count
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_count, format_day
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.queries.checks import OpenedCheck
 from fieldcam.types import SizeSource

@@ -3,8 +3,7 @@
 from dataclasses import replace
 from datetime import date
 
-from fieldcam._util.text import format_count
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_count, format_day
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth, Question
 from fieldcam.season.commands.route_text import format_unfinished

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
 
+from fieldcam._util.text import format_day
 from fieldcam.report.canvas import Point
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Crop, Placed, find_placed
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.subject import TOO_LATE

@@ -7,7 +7,7 @@ from datetime import date
 from enum import StrEnum
 from pathlib import Path
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_day
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.tracking.tracks import View
@@ -200,7 +200,7 @@ class Retake:
     @property
     def label(self) -> str:
         """A line such as `Tag 12, May 21: The card swung. Hold it still.`."""
-        return f"Tag {self.tag_id}, {self.day:%b} {self.day.day}: {self.reason.text}"
+        return f"Tag {self.tag_id}, {format_day(self.day)}: {self.reason.text}"
 
 
 @dataclass(frozen=True, slots=True)

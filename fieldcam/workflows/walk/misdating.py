@@ -10,7 +10,7 @@ from datetime import date, timedelta
 from itertools import groupby, pairwise, takewhile
 from operator import attrgetter
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_day
 from fieldcam.errors import CorruptResultError
 from fieldcam.formats.capture_folders import recording_day
 from fieldcam.season.commands.questions import Growth
@@ -225,7 +225,7 @@ def refile(store: Store, block: EntryId, wrong_day: date, first: Entry, day: dat
                 moved.append(step.id)
     store.append(events.Refiled(visit, tuple(moved), tuple(revoked)))
     what = format_count(len(photos), "photo") if photos else "today's entries"
-    return f"Moved {what} from {wrong_day:%d %b} to {day:%d %b}. Undo takes that back."
+    return f"Moved {what} from {format_day(wrong_day)} to {format_day(day)}. Undo takes that back."
 
 
 def _is_since(entry: Entry, first: Entry) -> bool:

@@ -47,7 +47,7 @@ def to_visit_date(moment: Moment) -> date:
     return recording_day(moment.at)
 
 
-def format_day(day: date) -> str:
+def format_date(day: date) -> str:
     """Format a date as in `19 May 2026`."""
     return f"{day:%d %b %Y}"
 
@@ -60,12 +60,12 @@ def format_clock_warning(day: date, walked: Iterable[date]) -> str | None:
     """
     last = max(walked, default=day)
     if last > day:
-        reason = f", but the last visit was on {format_day(last)}"
+        reason = f", but the last visit was on {format_date(last)}"
     elif day < EARLIEST_DAY:
         reason = ", which is before this version of fieldcam was released"
     else:
         return None
-    return f"The computer's date is {format_day(day)}{reason}. Is today {format_day(day)}?"
+    return f"The computer's date is {format_date(day)}{reason}. Is today {format_date(day)}?"
 
 
 def format_season_warning(block: str, day: date, walked: Iterable[date]) -> str | None:
@@ -77,8 +77,8 @@ def format_season_warning(block: str, day: date, walked: Iterable[date]) -> str 
     if day - last <= MAX_SEASON:
         return None
     return (
-        f"Block {block} was last walked on {format_day(last)}, and a block covers one season."
-        f" Does today's walk ({format_day(day)}) still belong to {block}?"
+        f"Block {block} was last walked on {format_date(last)}, and a block covers one season."
+        f" Does today's walk ({format_date(day)}) still belong to {block}?"
     )
 
 
@@ -453,12 +453,12 @@ class WalkSetup:
         """
         visits = self._load_season().visits
         if day == before:
-            raise CommandRefusedError(f"The visit is already dated {format_day(day)}.")
+            raise CommandRefusedError(f"The visit is already dated {format_date(day)}.")
         if before not in visits:
-            raise CommandRefusedError(f"There is no visit on {format_day(before)} any longer.")
+            raise CommandRefusedError(f"There is no visit on {format_date(before)} any longer.")
         redated = [events.VisitRedated(visit_id, day) for visit_id in visits[before].ids]
         self._store.append(*redated, why=reason)
-        message = f"Moved the visit from {format_day(before)} to {format_day(day)}."
+        message = f"Moved the visit from {format_date(before)} to {format_date(day)}."
         if day in visits:
             message += " That day now has two visits, which count as one."
         return message

@@ -27,7 +27,7 @@ from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.walk_text import format_owners
 from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.misdating import list_photos_since
-from fieldcam.workflows.walk.setup import WalkSetup, format_day
+from fieldcam.workflows.walk.setup import WalkSetup, format_date
 
 
 class FilingQuestion(WalkQuestion):
@@ -128,7 +128,7 @@ class QuestionDialogs:
             self._announce(Notice(f"{setup.keep_day()} {CORRECTION_HINT}"))
             walk.refresh()
 
-        old, new = format_day(change.visit_date), format_day(change.now)
+        old, new = format_date(change.visit_date), format_date(change.now)
         growth = change.growth
         start = partial(self._change_day, change.now, None)
         first = setup.find_first_of_today(change.visit_date)
@@ -150,7 +150,7 @@ class QuestionDialogs:
 
     def _ask_about_growth(self, growth: Growth, state: WalkState, walk: Walk) -> None:
         """Ask whether the date of the last photos is wrong, and if so, for the right one."""
-        dated = format_day(growth.day)
+        dated = format_date(growth.day)
 
         def parse_later_day(text: str) -> date:
             day = answers.parse_day(text)
@@ -182,8 +182,8 @@ class QuestionDialogs:
         photos = list_photos_since(state.season, growth.day, growth.earliest)
         if unsure := [photo for photo in photos if photo.entry.seq < growth.first.seq]:
             self._open(
-                f"Move the preceding {_format_photos(unsure)} to {format_day(day)} too?"
-                f" Press N to leave that work on {format_day(growth.day)}.",
+                f"Move the preceding {_format_photos(unsure)} to {format_date(day)} too?"
+                f" Press N to leave that work on {format_date(growth.day)}.",
                 partial(self._refile, growth.day, growth.earliest, day, walk_day),
                 move_grown,
             )

@@ -9,8 +9,8 @@ from textual.containers import Container, Horizontal, Vertical
 from textual.events import Key
 from textual.widgets import Digits
 
+from fieldcam._util.text import format_day
 from fieldcam.errors import InputError
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands import calipers, navigation
 from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet
 from fieldcam.season.commands.state import DisplayedCapture, WalkState

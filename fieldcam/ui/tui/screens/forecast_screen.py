@@ -10,9 +10,9 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.worker import get_current_worker
 
+from fieldcam._util.text import format_day
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.summary import ForecastSummary
 from fieldcam.report.trials import TrialSummary
 from fieldcam.season.commands.state import WalkState

@@ -16,8 +16,7 @@ from textual.containers import Container, Vertical, VerticalScroll
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam._util.text import format_count, format_time_left
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_count, format_day, format_time_left
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE

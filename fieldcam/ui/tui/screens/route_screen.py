@@ -15,9 +15,8 @@ from textual.containers import Container, Horizontal, Vertical
 from textual.coordinate import Coordinate
 from textual.widgets import DataTable
 
-from fieldcam._util.text import format_count, format_optional
+from fieldcam._util.text import format_count, format_day, format_optional
 from fieldcam.growth.visits import MIN_CLUSTERS, MIN_DAYS
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState

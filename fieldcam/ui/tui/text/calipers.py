@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_day
 from fieldcam.season.commands.caliper_sheet import CaliperRow
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState

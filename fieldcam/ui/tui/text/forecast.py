@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fieldcam._util.text import format_count, format_optional
+from fieldcam._util.text import format_count, format_day, format_optional
 from fieldcam.growth.assumptions import Assumptions, Choice, Question
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
-from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice, format_day
+from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice
 from fieldcam.report.summary import CropVerdict, ForecastSummary
 from fieldcam.report.trials import TrialSummary
 from fieldcam.ui.tui.text.setup import Subject

@@ -3,7 +3,7 @@
 from collections import Counter
 from statistics import mean
 
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_day
 from fieldcam.season.queries.strips import PRESENCE_LABELS
 from fieldcam.storage.journal.season import Correction, Scan
 from fieldcam.types import Presence

@@ -8,11 +8,10 @@ from typing import NamedTuple
 
 from rich.cells import cell_len, set_cell_size
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_day
 from fieldcam.growth.recommendation import RecommendationCode, plan_next_visit
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.queries.progress import BlockProgress
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.ui.views.band import Band, Tone

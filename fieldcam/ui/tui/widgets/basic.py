@@ -20,8 +20,8 @@ from textual.visual import VisualType
 from textual.widget import Widget
 from textual.widgets import Button, DataTable, ProgressBar, Static
 
+from fieldcam._util.text import format_day
 from fieldcam.formats.capture_folders import recording_day
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.season.commands.state import WalkState
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.walk_text import format_progress

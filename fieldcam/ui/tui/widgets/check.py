@@ -8,7 +8,7 @@ from textual.containers import Container, Horizontal, Vertical
 from textual.message import Message
 from textual.widgets import Button
 
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_day
 from fieldcam.report.photos import Ring
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance

@@ -15,7 +15,7 @@ from textual.renderables.digits import DIGITS, DIGITS3X3_BOLD
 from textual.strip import Strip
 from textual.widget import Widget
 
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_day
 from fieldcam.season.commands.state import Stage
 from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.fruitlet_lists import FruitletList

@@ -7,8 +7,8 @@ from math import ceil
 import numpy as np
 from PIL import Image
 
+from fieldcam._util.text import format_day
 from fieldcam.report.canvas import INK, Canvas, Color, Rect, Size
-from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.strip import GOOD_FILL
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.season.queries.strips import draw_close_up, draw_comparison

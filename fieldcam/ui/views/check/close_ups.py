@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_day
 from fieldcam.report.photos import Ring
 from fieldcam.season.commands import checks
 from fieldcam.season.queries.best_views import FruitletPair, FruitletVisit, VisitComparison

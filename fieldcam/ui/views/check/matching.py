@@ -3,7 +3,7 @@
 from dataclasses import replace
 from functools import partial
 
-from fieldcam.report.growth_warnings import format_day
+from fieldcam._util.text import format_day
 from fieldcam.season.commands.checks import match
 from fieldcam.types import DetectionRef
 from fieldcam.types.fruitlet_lists import ListedFruitlet
