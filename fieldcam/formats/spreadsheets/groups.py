@@ -215,7 +215,7 @@ def _row_groups(table: HeadedTable, sheet_group: Labels, wanted: str | None) -> 
         )
     for row in table.rows:
         values |= {name: _UNNAMED for name, starts in untreated.items() if row.number in starts}
-        values |= {name: text for name in values if (text := normalize_name(row.cells[name]))}
+        values |= {name: text for name in values if (text := row.label(name))}
         yield (*sheet_group, *(item for item in values.items() if item[1] != _UNNAMED))
 
 

@@ -16,6 +16,7 @@ from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.dates import is_date_like
 from fieldcam.formats.spreadsheets.sheets import (
     MAX_PER_PART,
+    UNCALCULATED,
     Sheet,
     SheetRow,
     check_limit,
@@ -42,6 +43,8 @@ TREE = ("tree", "tree_id")
 REPLICATE = ("replicate", "rep", "rep.", "replication", "replicate_id", "rep_id")
 UNKNOWN_WORDS = frozenset({"", "na", "n/a", "nan", "#n/a", "-", ".", "?"})
 """What stands for an unknown row, replicate, bloom count or trunk size, in lowercase."""
+_FORMULA_ERROR = re.compile(rf"#\S+[!?]|#N/?[ADV]|Err:\d{{3}}|{UNCALCULATED}")
+"""Such as #REF!, #NAME? and #N/A, also as programs in other languages write them."""
 _NAME_PART = re.compile(r"\d+|[^\W\d_]+|[^\s_.:#/-]")
 """A number, a word or a sign in the name of a tree or a row. The separators don't matter."""
 _NAME_PREFIXES = frozenset({"tree", "row", "no", "nr", "number"})
@@ -66,9 +69,24 @@ class TableRow:
         """Return the location of the row's cell in a column, for error messages."""
         return self.sheet.cell_location(self.number, self.columns[column], column)
 
+    def label(self, column: str) -> str:
+        """Return the text in a column, or raise `InputError` if it is a formula's error.
+
+        A row with nothing but errors counts as empty, because formulas are filled down in advance.
+        """
+        text = self.cells[column]
+        if not _FORMULA_ERROR.fullmatch(text):
+            return normalize_name(text)
+        if all(map(_FORMULA_ERROR.fullmatch, filter(None, self.cells.values()))):
+            return ""
+        raise InputError(
+            f"{self.cell_location(column)}: the formula has no value ({quote(text)}).",
+            "Correct it in a spreadsheet program, or type the name.",
+        )
+
     def name(self, column: str) -> str:
-        """Return the name in a column, such as a tree's; raise `InputError` if it is too long."""
-        text = normalize_name(self.cells[column])
+        """Return the `label` of a tree or the like, or raise `InputError` if it is too long."""
+        text = self.label(column)
         if len(text) > MAX_NAME_CHARS:
             raise InputError(
                 f"{self.cell_location(column)}: {quote(text)} has {len(text):,} characters.",
@@ -357,11 +375,18 @@ class TreeRef:
 
 def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
     """Read a row's tree. In a table without trees, each replicate stands for one."""
-    columns = (table.column(names) for names in (ROW, TREE, REPLICATE))
-    labels = (normalize_label(row.name(column)) if column else "" for column in columns)
-    orchard_row, tree, replicate = labels
-    orchard_row = "" if orchard_row.lower() in UNKNOWN_WORDS else orchard_row
-    replicate = "" if replicate.lower() in UNKNOWN_WORDS else replicate
+
+    def read_name(headings: Sequence[str], may_be_unknown: bool) -> str:
+        column = table.column(headings)
+        if column is None:
+            return ""
+        if may_be_unknown and normalize_name(row.cells[column]).lower() in UNKNOWN_WORDS:
+            return ""
+        return normalize_label(row.name(column))
+
+    orchard_row = read_name(ROW, may_be_unknown=True)
+    tree = read_name(TREE, may_be_unknown=False)
+    replicate = read_name(REPLICATE, may_be_unknown=True)
     return TreeRef(row.location, orchard_row, tree or replicate, replicate)
 
 

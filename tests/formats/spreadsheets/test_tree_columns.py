@@ -129,3 +129,43 @@ def test_second_treatment_column_is_not_dropped(tmp_path: Path) -> None:
 def test_heading_may_be_plural(tmp_path: Path) -> None:
     rows = [{"Treatments": row.pop("treatment")} | row for row in simulate_rows(1, clusters=2)]
     assert count_trees(tmp_path, rows) == {"Control": 5, "6-BA": 5, "NAA": 5}
+
+
+def write_named_table(tmp_path: Path, *last_lines: str) -> Path:
+    lines = ["treatment,rep,row,tree,cluster,fruit,2026-05-18,2026-05-22"]
+    lines += ["NAA,1,1,1,1,1,7.1,9.9", "NAA,1,1,1,1,2,6.4,6.6", *last_lines]
+    (path := tmp_path / "sizes.csv").write_text("\n".join(lines))
+    return path
+
+
+@pytest.mark.parametrize(
+    ("column", "line"),
+    [
+        ("treatment", "#N/A,2,1,2,1,1,7.0,9.0"),
+        ("treatment", "#NV,2,1,2,1,1,7.0,9.0"),
+        ("rep", "NAA,#REF!,1,2,1,1,7.0,9.0"),
+        ("row", "NAA,2,#DIV/0!,2,1,1,7.0,9.0"),
+        ("tree", "NAA,2,1,#NAME?,1,1,7.0,9.0"),
+        ("tree", "NAA,2,1,Err:502,1,1,7.0,9.0"),
+        ("fruit", "NAA,2,1,2,1,#VALUE!,7.0,9.0"),
+    ],
+)
+def test_a_failed_formula_is_no_name(tmp_path: Path, column: str, line: str) -> None:
+    with pytest.raises(InputError, match=f"line 4, column {column}: the formula has no value"):
+        read_calipers(write_named_table(tmp_path, line), block="NAA")
+
+
+def test_a_failed_formula_is_no_treatment_in_a_route(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="line 3, column treatment: the formula has no value"):
+        read(tmp_path, "tree,tag,treatment", "1,0,NAA", "2,1,#N/A")
+
+
+def test_names_may_begin_with_a_number_sign(tmp_path: Path) -> None:
+    route = read(tmp_path, "tree,tag,treatment,row", "#1,0,#A,#N/A", "#2,1,#B,#N/A")
+    assert [tree.treatment for tree in route.trees.values()] == ["#A", "#B"]
+
+
+def test_formulas_that_are_filled_down_past_the_sizes_add_no_group(tmp_path: Path) -> None:
+    clean = read_calipers(write_named_table(tmp_path))
+    filled = read_calipers(write_named_table(tmp_path, "#N/A,#N/A,,,,,,", "#N/A,,,#REF!,,,,"))
+    assert filled.observed == clean.observed
