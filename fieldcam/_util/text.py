@@ -44,6 +44,11 @@ def normalize_name(text: str) -> str:
     return unicodedata.normalize("NFC", " ".join(visible.split()))
 
 
+def fold_name(text: str) -> str:
+    """Return what the ways of typing one treatment or variety share, such as "NAA" and "naa."."""
+    return unicodedata.normalize("NFKC", normalize_name(text)).casefold().removesuffix(".")
+
+
 def format_optional(value: float | None, spec: str) -> str:
     """Format a number with a format spec, or return a dash for None."""
     return "-" if value is None else f"{value:{spec}}"

@@ -6,7 +6,7 @@ Like `summary.py` for one forecast, it words everything once for the text, the s
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fieldcam._util.text import format_interval, format_optional, normalize_name
+from fieldcam._util.text import fold_name, format_interval, format_optional
 from fieldcam.errors import InputError
 from fieldcam.growth.differences import Difference, TreeSets, compute_difference
 from fieldcam.growth.visits import is_same_visit
@@ -149,7 +149,7 @@ def _describe_method(row: GroupSummary) -> str:
 
 def find_control(groups: Iterable[Group]) -> str | None:
     """Return the treatment whose name says that it is the control, if there is one."""
-    return next((k.treatment for k in groups if k.treatment.casefold() in CONTROL_NAMES), None)
+    return next((k.treatment for k in groups if fold_name(k.treatment) in CONTROL_NAMES), None)
 
 
 def summarize_trial(forecasters: Forecasters, control: str | None = None) -> TrialSummary:
@@ -161,8 +161,8 @@ def summarize_trial(forecasters: Forecasters, control: str | None = None) -> Tri
     places = {group: _split_name(group) for group in forecasters}
     controls = {}
     if control is not None:
-        wanted = normalize_name(control).casefold()
-        controls = {at[0]: group for group, at in places.items() if at[1].casefold() == wanted}
+        wanted = fold_name(control)
+        controls = {at[0]: group for group, at in places.items() if fold_name(at[1]) == wanted}
         if not controls:
             names = ", ".join(dict.fromkeys(f'"{name}"' for _, name in places.values()))
             raise InputError(f'There is no treatment "{control}".', f"Choose one of {names}.")

@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from fieldcam._util.limits import MAX_GROUPS
-from fieldcam._util.text import normalize_name
+from fieldcam._util.text import fold_name, normalize_name
 from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.formats.spreadsheets.dates import is_date_like, strip_time
 from fieldcam.formats.spreadsheets.headers import (
@@ -286,5 +286,5 @@ def _key(group: Labels) -> tuple[str, ...]:
 
 
 def _fold(name: str) -> str:
-    """Normalize a name's case, whitespace and leading zeros for comparison."""
-    return normalize_label(normalize_name(name).casefold())
+    """Return a name without its leading zeros and the ways of typing it, for comparison."""
+    return normalize_label(fold_name(name))

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fieldcam._util.limits import MAX_ROUTE_ROWS
+from fieldcam._util.text import fold_name
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
@@ -65,8 +66,9 @@ def read_route(path: Path) -> PlannedRoute:
     if unnamed := next((ref for ref in refs if not ref.tree), None):
         raise InputError(f"{unnamed.location}: the tree is missing.")
     if treatment := table.column(treatments):
-        spellings = {row.name(treatment).casefold(): row.name(treatment) for row in reversed(rows)}
-        spelled = (spellings[row.name(treatment).casefold()] for row in rows)
+        names = [row.name(treatment) for row in rows]
+        spellings = {fold_name(name): name for name in reversed(names)}
+        spelled = (spellings[fold_name(name)] for name in names)
         refs = [replace(ref, treatment=name) for ref, name in zip(refs, spelled, strict=True)]
     labels, trees, notes = name_trees(refs, read_settings(table, find_setting_columns(table)))
     if not any(ref.row for ref in refs):

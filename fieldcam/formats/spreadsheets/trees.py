@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from fieldcam._util.text import parse_decimal
+from fieldcam._util.text import fold_name, parse_decimal
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
@@ -178,4 +178,4 @@ def name_trees(
 
 
 def _fold_place(ref: TreeRef) -> tuple[str, str]:
-    return ref.treatment.casefold(), ref.replicate.casefold()
+    return fold_name(ref.treatment), fold_name(ref.replicate)

@@ -169,3 +169,11 @@ def test_formulas_that_are_filled_down_past_the_sizes_add_no_group(tmp_path: Pat
     clean = read_calipers(write_named_table(tmp_path))
     filled = read_calipers(write_named_table(tmp_path, "#N/A,#N/A,,,,,,", "#N/A,,,#REF!,,,,"))
     assert filled.observed == clean.observed
+
+
+@pytest.mark.parametrize("spelling", ["naa", "NAA.", "\uff2e\uff21\uff21"])
+def test_a_treatment_that_is_typed_another_way_is_the_same(tmp_path: Path, spelling: str) -> None:
+    path = write_named_table(tmp_path, f"{spelling},2,1,2,2,1,7.0,9.0")
+    assert read_calipers(path, block="NAA").summary.days[0].sizes == 3
+    route = read(tmp_path, "tree,tag,treatment", "1,0,NAA", f"2,1,{spelling}")
+    assert [tree.treatment for tree in route.trees.values()] == ["NAA", "NAA"]

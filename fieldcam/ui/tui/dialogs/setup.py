@@ -7,6 +7,7 @@ from functools import partial
 
 from textual.app import App
 
+from fieldcam._util.text import fold_name
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.formats.spreadsheets.routes import read_route
@@ -66,7 +67,7 @@ def apply_change(change: Change, submit: Callable[[Change], object]) -> messages
 
 
 def _fold_list(text: str) -> str:
-    return ",".join(answers.parse_text(part).casefold() for part in text.split(","))
+    return ",".join(fold_name(answers.parse_text(part)) for part in text.split(","))
 
 
 def _parse_plausible(setting: Setting, text: str) -> float | None:
