@@ -215,7 +215,7 @@ def evaluate_frames(
     tag: Count | None = None,
     overlays: Path | None = None,
 ) -> None:
-    """Count the fruitlets measured in real frames.
+    """Count the fruitlets measured in real frames, against model-labelled centers and widths.
 
     The frames have no right images, so each is laid on a plane at its tag's range. This tests the
     search region, detection, outlines and the verdict, but not depth. A result is called held out

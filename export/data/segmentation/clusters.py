@@ -1,8 +1,8 @@
 """Real photos in which only the tagged cluster is labeled, by the center and width of each body.
 
-The published frames of the paper's camera have such labels, and so has every capture that an
-operator confirmed. Other clusters in the photo are unlabeled, so everything away from the labeled
-fruitlets and their card is unknown rather than background.
+The published frames of the paper's camera are model-labelled in this way, and every photo that an
+operator confirmed has such labels. Other clusters in the photo are unlabeled, so everything away
+from the labeled fruitlets and their card is unknown rather than background.
 """
 
 from collections.abc import Sequence
