@@ -3,7 +3,7 @@
 import math
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import date
 
 from fieldcam.errors import InputError
@@ -45,8 +45,14 @@ def normalize_name(text: str) -> str:
 
 
 def fold_name(text: str) -> str:
-    """Return what the ways of typing one treatment or variety share, such as "NAA" and "naa."."""
+    """Return a key for comparing names that ignores case, character width and a final period."""
     return unicodedata.normalize("NFKC", normalize_name(text)).casefold().removesuffix(".")
+
+
+def choose_spelling(name: str, known: Iterable[str]) -> str:
+    """Return the known spelling of a name, or the name itself if it is new."""
+    spellings = {fold_name(spelling): spelling for spelling in known}
+    return spellings.get(fold_name(name), name)
 
 
 def format_optional(value: float | None, spec: str) -> str:

@@ -286,5 +286,5 @@ def _key(group: Labels) -> tuple[str, ...]:
 
 
 def _fold(name: str) -> str:
-    """Return a name without its leading zeros and the ways of typing it, for comparison."""
+    """Return a name's `fold_name` key, without the leading zeros of a number."""
     return normalize_label(fold_name(name))

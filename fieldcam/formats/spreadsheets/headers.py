@@ -44,7 +44,7 @@ REPLICATE = ("replicate", "rep", "rep.", "replication", "replicate_id", "rep_id"
 UNKNOWN_WORDS = frozenset({"", "na", "n/a", "nan", "#n/a", "-", ".", "?"})
 """What stands for an unknown row, replicate, bloom count or trunk size, in lowercase."""
 _FORMULA_ERROR = re.compile(rf"#\S+[!?]|#N/?[ADV]|Err:\d{{3}}|{UNCALCULATED}")
-"""Such as #REF!, #NAME? and #N/A, also as programs in other languages write them."""
+"""A spreadsheet's error value, such as #REF! or #N/A, in English or another language."""
 _NAME_PART = re.compile(r"\d+|[^\W\d_]+|[^\s_.:#/-]")
 """A number, a word or a sign in the name of a tree or a row. The separators don't matter."""
 _NAME_PREFIXES = frozenset({"tree", "row", "no", "nr", "number"})
@@ -85,7 +85,7 @@ class TableRow:
         )
 
     def name(self, column: str) -> str:
-        """Return the `label` of a tree or the like, or raise `InputError` if it is too long."""
+        """Return the name in a column, such as a tree's; raise `InputError` if it is invalid."""
         text = self.label(column)
         if len(text) > MAX_NAME_CHARS:
             raise InputError(

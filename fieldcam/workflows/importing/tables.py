@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from itertools import count
 
-from fieldcam._util.text import fold_name, format_count, normalize_name
+from fieldcam._util.text import choose_spelling, format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.growth.crop import TreeSettings
@@ -314,8 +314,7 @@ class _Planner:
         if not label:
             return label, tree
         season = self._season
-        spellings = {fold_name(name): name for name in season.treatments}
-        tree = replace(tree, treatment=spellings.get(fold_name(tree.treatment), tree.treatment))
+        tree = replace(tree, treatment=choose_spelling(tree.treatment, season.treatments))
         place = tree.name, tree.treatment, tree.replicate
         stored = {key: season.get_tree(key) for key in season.trees}
         same = (key for key, k in stored.items() if (k.name, k.treatment, k.replicate) == place)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
 
-from fieldcam._util.text import fold_name, format_count, normalize_name
+from fieldcam._util.text import choose_spelling, format_count, normalize_name
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import StorageFullError
 from fieldcam.formats.capture_folders import recording_day
@@ -332,8 +332,7 @@ class WalkSetup:
     def set_treatment(self, label: str, treatment: str, replicate: str) -> str:
         """Correct a tree's treatment and replicate, and return a status message."""
         season = self._load_season()
-        spellings = {fold_name(name): name for name in season.treatments}
-        treatment = spellings.get(fold_name(treatment), treatment)
+        treatment = choose_spelling(treatment, season.treatments)
         name = season.treated[label].name if label in season.treated else ""
         stated = events.TreeTreated(season.block.id, label, treatment, replicate, name)
         self._store.append(stated)
