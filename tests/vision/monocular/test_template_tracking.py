@@ -74,7 +74,7 @@ def test_long_loop_keeps_fewer_frames_but_all_of_its_views(moments: int) -> None
 @pytest.mark.slow
 @needs_grapes
 def test_rows_stay_on_their_real_berries() -> None:
-    """The berries' widths are model-labelled, by SAM 2.1."""
+    # The berries' widths are model-labelled, by SAM 2.1.
     paths = SHARED / "tools/eval_grapes_phone.py", *GRAPES.glob("grapes_*.mp4")
     command = [sys.executable, *map(str, paths)]
     found = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
