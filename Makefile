@@ -12,8 +12,8 @@ WORKERS ?= $(shell nproc)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 # docs/explanation/model-card.md describes this folder.
 REAL ?= ../shared/real
-# The last release, 0.11.0.
-BASE ?= 8bbf5dc8
+# The last release, 0.12.0.
+BASE ?= f385fe8f
 RENDER := $(BIN)/python -m export render-windows --close --out export/.cache/close
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.

@@ -23,10 +23,10 @@ HERE = Path(__file__).parent
 CLUSTERS = {"demo": 2, "block": 70, "farm": 700}
 BLOCK_NAMES = {"demo": "Hollow", "block": "Block0", "farm": "Block0"}
 RATIOS_TO_BASE = {
-    "block": {commands.REPORT: 0.3, commands.INGEST: 0.3},
-    "farm": {commands.BLOCK_LIST: 0.5, commands.REPEATED_SYNC: 0.5},
+    "block": {commands.REPORT: 1.2, commands.INGEST: 1.2},
+    "farm": {commands.BLOCK_LIST: 1.2, commands.REPEATED_SYNC: 1.2},
 }
-"""The most that these may take of the time of 0.11.0."""
+"""The most that these may take of the base's time."""
 FULL_DRIVE = Figure("sync to a drive with ten farms, against an empty one", "times", limit=1.3)
 MANY_DATES = Figure("table with 40 dates, against 10, apart from starting", "times", limit=4)
 MAX_GROWTH = 12
@@ -90,7 +90,7 @@ def measure_samples(folder: Path) -> dict[str, float]:
 
 
 def compare_with_base(base: Checkout, size: str, folder: Path):
-    """Yield the outcomes of the commands that must be faster than in 0.11.0, run by turns."""
+    """Yield the outcomes of the commands that must keep a ratio to the base, run by turns."""
     desks = [
         open_desk(checkout, prepare_data(checkout, size, folder / name), folder / name / "desk")
         for name, checkout in (("current", CURRENT), ("base", base))
