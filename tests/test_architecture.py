@@ -27,7 +27,7 @@ UI_PACKAGES = (
     "storage.sync",
 )
 """The packages that the UI process loads."""
-LOADED_LATER = ("camera.genapi.evaluator", "camera.uvc.stream", "camera.uvc.mjpeg")
+LOADED_LATER = ("camera.genapi.evaluator", "camera.uvc.stream")
 """Modules of those packages that are imported only on demand, or only by a subprocess."""
 HEAVY = {
     "cv2",

@@ -1,10 +1,12 @@
 """Reading and writing of image files."""
 
+from io import BytesIO
 from pathlib import Path
 
 import cv2
 import numpy as np
 import numpy.typing as npt
+from PIL.TiffImagePlugin import TiffImageFile
 
 from fieldcam._util.atomic import check_target, write_target
 from fieldcam.errors import ImageReadError
@@ -17,6 +19,7 @@ from fieldcam.formats.images_raw import (
     read_image_file,
     validate_image,
 )
+from fieldcam.formats.jpeg import decode_complete_jpeg
 from fieldcam.types import Calibration, ImageU8, RawPair, SideBySideFrame
 from fieldcam.types.images import as_rgb, check_size, split_frame
 
@@ -103,14 +106,27 @@ def _decode_pixels(file: ImageFile) -> ImageU8:
     """Decode a validated file to (H, W, 3) RGB."""
     if file.suffix in RAW_SUFFIXES:
         return as_rgb(decode_raw(file.content, file.name)).copy()
+    is_jpeg = file.suffix == ".jpg"
+    decoded = decode_complete_jpeg(file.content) if is_jpeg else _decode_lossless(file)
+    if decoded is None or decoded.shape != (*file.size_px[::-1], 3):
+        raise ImageReadError(
+            f"{file.name} is corrupted.", "Copy it again, or take the photo again."
+        )
+    return decoded
+
+
+def _decode_lossless(file: ImageFile) -> ImageU8 | None:
+    """Decode a PNG or TIFF file to (H, W, 3) RGB, or return None if it is corrupted."""
     # OpenCV ignores a request for RGB order when it decodes a 16-bit TIFF.
     flags = cv2.IMREAD_IGNORE_ORIENTATION | cv2.IMREAD_ANYDEPTH | cv2.IMREAD_COLOR_BGR
     try:
+        if file.suffix == ".tif":  # OpenCV goes on after a strip that it cannot decompress.
+            TiffImageFile(BytesIO(file.content)).load()
         decoded = cv2.imdecode(np.frombuffer(file.content, np.uint8), flags)
-    except cv2.error:
-        decoded = None
-    if decoded is None or decoded.shape != (*file.size_px[::-1], 3):
-        raise ImageReadError(f"{file.name} is corrupted.", "Copy it again.")
+    except cv2.error, OSError, ValueError:
+        return None
+    if decoded is None:
+        return None
     cv2.cvtColor(decoded, cv2.COLOR_BGR2RGB, decoded)
     if decoded.dtype == np.uint16:
         return to_8_bits(np.asarray(decoded, np.uint16))

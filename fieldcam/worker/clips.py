@@ -90,6 +90,13 @@ def read_central_tag(path: Path) -> Iterator[int | None]:
     yield None if tag is None else tag.id
 
 
+def check_pair(left: Path, right: Path) -> Iterator[None]:
+    """Yield once both images have been decoded, or raise ImageReadError."""
+    for path in dict.fromkeys((left, right)):
+        read_image(path)
+    yield
+
+
 def _choose_step(info: VideoInfo) -> int:
     return max(round(max(info.frame_px) / PREVIEW_PX), 1)
 

@@ -71,6 +71,30 @@ def test_jpegs_round_trip_with_little_loss(tmp_path: Path, options: list[int]) -
     assert np.abs(found.astype(int) - smooth).max() < 12
 
 
+@pytest.mark.parametrize("options", [{}, {"progressive": True}, {"restart_marker_rows": 1}])
+@pytest.mark.parametrize("fill", [b"", bytes(512)], ids=["lost", "zeroed"])
+def test_jpeg_with_a_gap_is_refused(tmp_path: Path, options: dict[str, int], fill: bytes) -> None:
+    path = tmp_path / "a.jpg"
+    Image.fromarray(np.tile(RGB, (4, 4, 1))).save(path, quality=95, **options)
+    assert read_image(path).shape == (96, 128, 3)
+    content = path.read_bytes()
+    middle = len(content) // 2
+    path.write_bytes(content[:middle] + fill + content[middle + 512 :])
+    with pytest.raises(ImageReadError, match=r"a\.jpg is corrupted"):
+        read_image(path)
+
+
+@pytest.mark.parametrize("compression", ["tiff_lzw", "tiff_adobe_deflate"])
+def test_compressed_tiff_with_a_gap_is_refused(tmp_path: Path, compression: str) -> None:
+    path = tmp_path / "a.tif"
+    Image.fromarray(RGB).save(path, compression=compression)
+    assert np.array_equal(read_image(path), RGB)
+    content = path.read_bytes()
+    path.write_bytes(content[:8] + bytes(512) + content[520:])
+    with pytest.raises(ImageReadError, match=r"a\.tif is corrupted"):
+        read_image(path)
+
+
 def test_a_jpeg_with_trailing_bytes_is_read(tmp_path: Path) -> None:
     assert read_image(saved(tmp_path, encode(".jpg", RGB) + b"\0" * 9)).shape == RGB.shape
 

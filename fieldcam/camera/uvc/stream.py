@@ -21,7 +21,6 @@ import numpy as np
 from fieldcam._util import system
 from fieldcam.camera.interface import MAX_PHOTO_DELAY_S, StreamStatus
 from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, USB3_HINT, UvcDevice, to_device_error
-from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
 from fieldcam.camera.uvc.v4l2 import MANUAL_EXPOSURE, Buffer, Control, Mode, Node, open_node
 from fieldcam.errors import (
     CameraRefusedError,
@@ -32,6 +31,7 @@ from fieldcam.errors import (
 )
 from fieldcam.formats.images import measure_sharpness
 from fieldcam.formats.images_raw import encode_raw
+from fieldcam.formats.jpeg import decode_complete_jpeg
 from fieldcam.formats.seams import has_seam
 from fieldcam.formats.yuyv import has_zero_fill, is_shifted
 from fieldcam.types import ImageU8, Preview
@@ -86,7 +86,8 @@ class Frame:
         content = self.buffer.content
         width, height = self.mode.width_px, self.mode.height_px
         if self.mode.fourcc == "MJPG":
-            return decode_complete_jpeg(content, (width, height))
+            image = decode_complete_jpeg(content)
+            return image if image is not None and image.shape[:2] == (height, width) else None
         if len(content) != 2 * width * height:
             return None
         return np.frombuffer(content, np.uint8).reshape(height, width, 2)

@@ -226,6 +226,7 @@ class _ImportJob:
             PassAnalyzer(service, models, self._wait_for_worker) for service in services
         ]
         self._analysis = WorkerPool(self._analyzers)
+        self._decoder = Decoder()
         self._is_stopped = Event()
         stored = list_stored_passes(store) if store else []
         seasons = {season.block.label: season for season in store.iter_seasons()} if store else {}
@@ -241,6 +242,7 @@ class _ImportJob:
         """Stop the work in the background."""
         self._is_stopped.set()
         self._analysis.close()
+        self._decoder.close()
 
     def _load_blocks(self, day: date) -> OtherBlocks:
         return OtherBlocks.load(self._store, None, day) if self._store else OtherBlocks()
@@ -412,6 +414,11 @@ class _ImportJob:
 
     def _read_pair(self, file: CaptureFile, seen: dict[Shot, Path]) -> NewPass:
         pair = read_pair_files(file)
+        # Only decoding reveals damage in these formats.
+        if not {pair.left.suffix, pair.right.suffix}.isdisjoint((".jpg", ".tif")):
+            next(
+                self._decoder.run("check_pair", file.left, file.right)
+            )
         left, right = (
             self._cache.save(image_file.content, image_file.suffix)
             for image_file in (pair.left, pair.right)

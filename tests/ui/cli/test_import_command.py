@@ -15,7 +15,7 @@ from support.walks.stored import list_actions
 from fieldcam._util.cores import count_threads
 from fieldcam._util.text import format_time_left
 from fieldcam.errors import ExitCode, StorageFullError
-from fieldcam.formats.images import write_png
+from fieldcam.formats.images import encode_jpeg, read_image, write_png
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Action, Reason, ReasonCode, Status
@@ -139,6 +139,20 @@ def list_reasons(capsys: Capture, folder: Path, code: ExitCode = ExitCode.OK) ->
     found, out, _ = run(capsys, folder, "--block", "North", "--json")
     assert found == code
     return {each["name"]: each["reason"] for each in json.loads(out)["files"] if each["reason"]}
+
+
+@pytest.mark.integration
+def test_torn_jpeg_is_named_and_the_other_pairs_are_imported(
+    capsys: Capture, folder: Path, analyst: FakeAnalyst
+) -> None:
+    path = folder / "2026-05-21" / "17_1_right.png"
+    content = encode_jpeg(read_image(path), 95)
+    path.unlink()
+    path.with_suffix(".jpg").write_bytes(content[:-66] + content[-2:])
+    assert list_reasons(capsys, folder) == {
+        "2026-05-21/17_1_left.png": "17_1_right.jpg is corrupted. Copy it again, or take the photo"
+        " again."
+    }
 
 
 def test_every_pair_without_a_calibration_is_listed(

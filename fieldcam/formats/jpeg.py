@@ -1,7 +1,8 @@
-"""Decoding of a camera's JPEG frames, with a check that no packet was lost.
+"""Decoding of JPEG photos and frames, with a check that no data was lost.
 
-If packets were lost but the end marker arrived, libjpeg fills the rest with gray and only gives a
-warning. It gives just the first one, and many cameras cause one by padding their intact frames.
+If bytes were lost but the end marker arrived, libjpeg shifts the rest of the image or fills it with
+gray, and only gives a warning. It gives just the first one, and many cameras cause one by padding
+their intact frames.
 """
 
 import re
@@ -23,11 +24,10 @@ FILL_LEVEL, FILL_PX = 128, (4, 32)
 """The gray that replaces missing blocks, and the rows and columns of eight blocks at half size."""
 
 
-def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | None:
-    """Decode a JPEG of this width and height to RGB, or return None if it is incomplete."""
+def decode_complete_jpeg(content: bytes) -> ImageU8 | None:
+    """Decode a JPEG to (H, W, 3) RGB, or return None if it is invalid or incomplete."""
     try:
-        if validate_image(content, "The frame").size_px != size_px:
-            return None
+        validate_image(content, "The frame")
         content = _clean_header(content)
         try:
             return np.asarray(decode_jpeg(content, strict=True), np.uint8)
@@ -36,12 +36,12 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
         image = np.asarray(decode_jpeg(content, strict=False), np.uint8)
     except ImageReadError, ValueError:
         return None
-    if "Corrupt JPEG" not in warning:
-        return image
-    # Padding hides any later warning, but not the gray fill.
+    if "Corrupt JPEG" in warning and not _is_padding(warning, content):
+        return None
+    # A harmless warning hides any later one, but not the gray fill.
     is_fill = image[::2, ::2, 1] == FILL_LEVEL
     filled = cv2.erode(is_fill.astype(np.uint8), np.ones(FILL_PX, np.uint8))
-    return image if _is_padding(warning, content) and not filled.any() else None
+    return None if filled.any() else image
 
 
 def _clean_header(content: bytes) -> bytes:

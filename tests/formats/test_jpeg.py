@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
+from fieldcam.formats.jpeg import decode_complete_jpeg
 
 SIZE_PX = (1280, 360)
 PADDINGS: dict[str, Callable[[bytes], bytes]] = {
@@ -28,7 +28,7 @@ def test_only_frames_without_a_hole_are_decoded(padding: str, restart_interval: 
     options = [cv2.IMWRITE_JPEG_RST_INTERVAL, restart_interval]
     encoded = cv2.imencode(".jpg", scene.clip(0, 255).astype(np.uint8), options)[1]
     frame = PADDINGS[padding](encoded.tobytes())
-    assert decode_complete_jpeg(frame, SIZE_PX) is not None
+    assert decode_complete_jpeg(frame) is not None
     for start in rng.integers(len(frame) // 10, len(frame) * 8 // 10, 20):
         for length in (1024, 3072):
-            assert decode_complete_jpeg(frame[:start] + frame[start + length :], SIZE_PX) is None
+            assert decode_complete_jpeg(frame[:start] + frame[start + length :]) is None
