@@ -7,6 +7,7 @@ depends only on their timestamps. It never reads the location that a phone store
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from functools import partial
 from itertools import groupby
 from pathlib import Path
@@ -22,6 +23,7 @@ from fieldcam._util.cores import count_usable_cores
 from fieldcam._util.limits import MAX_PIXELS
 from fieldcam.errors import VideoError
 from fieldcam.formats.images import encode_jpeg, measure_sharpness
+from fieldcam.formats.jpeg import decode_complete_jpeg
 from fieldcam.formats.video_dates import find_recording_time
 from fieldcam.types import ImageU8
 from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo
@@ -35,6 +37,8 @@ FFMPEG_OPTIONS = {
 DECODER_THREADS = 2
 MAX_REORDERING_S = 0.5
 """If the timestamps go back by more, another recording was appended to the file."""
+ZERO_FILL = bytes(32)
+"""An unreadable sector is copied as zeros. H.264 and HEVC never have three of them in a row."""
 BLACK_LEVEL = 6
 MAX_PHONE_PX = 1920
 """A phone's larger frames are reduced to this. The networks gain nothing from more detail."""
@@ -88,7 +92,7 @@ class VideoReader:
         self._is_phone = is_phone
         self._sample_s = sample_s
         self.is_damaged = False
-        """Whether a part of the file so far could not be decoded."""
+        """Whether a part of the file so far was left out, because it is damaged."""
         self._reformatters: dict[object, VideoReformatter] = defaultdict(VideoReformatter)
         """One for each size and format, because setting one up takes longer than using it."""
         self._container, self._stream = _open_stream(path)
@@ -202,23 +206,29 @@ class VideoReader:
             yield _Frame(last_s, pixels)
 
     def _decode(self) -> Iterator[av.VideoFrame]:
-        """Yield the frames that can be decoded. Of a spatial video, those are one camera's."""
+        """Yield the intact frames. Of a spatial video, those are one camera's.
+
+        Frames are predicted from each other, so damage lasts until the next key frame.
+        """
         stream = self._stream
         codec: av.VideoCodecContext | None = stream.cctx
         if not codec:  # FFmpeg has no decoder for it.
             return
         codec.thread_type = "AUTO"
         codec.thread_count = min(DECODER_THREADS, count_usable_cores())
+        codec.options = {"err_detect": "explode"}  # By default, FFmpeg conceals damage.
+        is_skipping = False
         try:
             packets = self._container.demux(stream)
             if self._sample_s:
                 packets = _thin_packets(packets, self._sample_s)
             for packet in packets:
-                self.is_damaged |= packet.is_corrupt
-                try:
-                    yield from stream.decode(packet)
-                except av.FFmpegError:
-                    self.is_damaged = True
+                if is_skipping and packet.size and not packet.is_keyframe:
+                    continue
+                frames = _decode_intact(codec, packet)
+                is_skipping = frames is None
+                self.is_damaged |= is_skipping or packet.is_corrupt
+                yield from frames or ()
         except av.FFmpegError, IndexError:  # The latter is for a stream that appears midway.
             self.is_damaged = True
 
@@ -251,6 +261,24 @@ class VideoReader:
             return float(self._stream.duration * self._stream.time_base)
         duration = self._container.duration
         return duration / av.time_base if duration else None
+
+
+def _decode_intact(codec: av.VideoCodecContext, packet: _Packet) -> list[av.VideoFrame] | None:
+    """Return the frames that are ready after a packet, or None if there is damage."""
+    if not (packet.size and _has_gap(codec.name, packet)):
+        with suppress(av.FFmpegError):
+            frames = codec.decode(packet)
+            if not any(frame.is_corrupt for frame in frames):
+                return frames
+    codec.flush_buffers()  # The frames that it still holds may depend on the damaged one.
+    return None
+
+
+def _has_gap(codec_name: str, packet: _Packet) -> bool:
+    """Return whether a packet has lost data in a way that FFmpeg's decoder would overlook."""
+    if codec_name == "mjpeg":
+        return decode_complete_jpeg(bytes(packet)) is None
+    return codec_name in ("h264", "hevc") and ZERO_FILL in bytes(packet).rstrip(b"\0")
 
 
 def _thin_packets(packets: Iterable[_Packet], apart_s: float) -> Iterator[_Packet]:

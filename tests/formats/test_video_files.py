@@ -1,7 +1,7 @@
 """The codecs, orientations and dates of phones' files, and damaged recordings."""
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import date, datetime
 from fractions import Fraction
 from pathlib import Path
@@ -92,6 +92,53 @@ def test_recordings_that_were_joined_lose_no_frame(tmp_path: Path) -> None:
     (tmp_path / "a.ts").write_bytes(2 * part)
     times_s = [time_s for time_s, _ in read_images(VideoReader(tmp_path / "a.ts"))]
     assert times_s == pytest.approx([k / 8 for k in range(24)])
+
+
+def write_pan(path: Path, codec: str, damage: Callable[[bytes], bytes] = bytes) -> Path:
+    """Write 32 frames that pan across a texture. `damage` changes the data of the eleventh."""
+    noise = np.random.default_rng(0).integers(0, 256, (32, 80, 3), dtype=np.uint8)
+    texture = np.asarray(cv2.resize(noise, (320, 128)), np.uint8)
+    groups = "keyint=8:scenecut=0:open-gop=1:log-level=none"
+    options = {"libx264": {"x264-params": groups}, "libx265": {"x265-params": groups}}
+    with av.open(path, "w") as container:
+        stream = container.add_stream(codec, 8, options.get(codec))
+        stream.cctx.width = stream.cctx.height = 128
+        stream.cctx.pix_fmt = "yuvj420p" if codec == "mjpeg" else "yuv420p"
+        packets = []
+        for index in range(32):
+            image = texture[:, 5 * index : 5 * index + 128] // (1 + index % 2)
+            frame = av.VideoFrame.from_ndarray(image)
+            frame.pts = index
+            packets += stream.encode(frame)
+        for index, packet in enumerate([*packets, *stream.encode()]):
+            copy = av.Packet(damage(bytes(packet)) if index == 10 else bytes(packet))
+            for name in "stream", "time_base", "pts", "dts", "is_keyframe":
+                setattr(copy, name, stream if name == "stream" else getattr(packet, name))
+            container.mux(copy)
+    return path
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("codec", "damage"),
+    [
+        ("mjpeg", lambda data: data[:1000] + data[1064:]),
+        ("libx264", lambda data: data[:500] + bytes(64) + data[564:]),
+        ("libx265", lambda data: data[:500] + bytes(64) + data[564:]),
+        ("libx264", lambda data: data[:500]),
+    ],
+    ids=["lost bytes", "zeros in H.264", "zeros in HEVC", "lost end"],
+)
+def test_damaged_frames_are_left_out_and_reported(
+    tmp_path: Path, codec: str, damage: Callable[[bytes], bytes]
+) -> None:
+    intact = VideoReader(write_pan(tmp_path / "intact.mov", codec))
+    expected = dict(read_images(intact))
+    assert len(expected) == 32 and not intact.is_damaged
+    damaged = VideoReader(write_pan(tmp_path / "damaged.mov", codec, damage))
+    images = dict(read_images(damaged))
+    assert all(np.array_equal(image, expected[time_s]) for time_s, image in images.items())
+    assert damaged.is_damaged and images.keys() >= {0, *list(expected)[-8:]}
 
 
 def test_mp4_without_an_index_needs_a_repair_tool(tmp_path: Path) -> None:

@@ -206,10 +206,15 @@ def _explain_damage(video: Video, contents: VideoContents) -> list[str]:
             f"The video breaks off after {contents.end_s:.0f} of its {duration_s:.0f} seconds. Copy"
             " it again and import it again to add the rest."
         ]
-    if duration_s is None or contents.is_damaged:
+    if contents.is_damaged:
         return [
-            "The video was not closed properly or is damaged, and ends after"
-            f" {contents.end_s:.0f} seconds. Check that no cluster is missing."
+            "The video is damaged, and the damaged frames were left out. If a cluster is missing,"
+            " copy the video again and import it again."
+        ]
+    if duration_s is None:
+        return [
+            f"The video was not closed properly, and ends after {contents.end_s:.0f} seconds. Check"
+            " that no cluster is missing."
         ]
     return []
 
