@@ -85,7 +85,10 @@ def decode_text(content: bytes) -> str:
     from charset_normalizer import from_bytes
 
     encodings = ["utf_8", "utf_16", "cp1252", "latin_1"]
-    matches = from_bytes(content, cp_isolation=encodings, threshold=math.inf)
+    # By default, the detector obeys a text such as "encoding: cp1252" anywhere in the file.
+    matches = from_bytes(
+        content, cp_isolation=encodings, threshold=math.inf, preemptive_behaviour=False
+    )
     return str(min(matches, key=lambda match: encodings.index(match.encoding)))
 
 
