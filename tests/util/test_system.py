@@ -2,6 +2,7 @@
 
 import os
 import platform
+import plistlib
 import subprocess
 import sys
 import time
@@ -226,3 +227,55 @@ def test_internal_disks_are_not_drives(tmp_path: Path, monkeypatch: pytest.Monke
     monkeypatch.setattr(system.drives, "BLOCK_DEVICES", tmp_path)
     monkeypatch.setattr(psutil, "disk_partitions", lambda: mounts)
     assert [root.name for root in system.list_media_drives()] == ["E", "mmcblk1", "sdb"]
+
+
+def identify_disks(
+    folder: Path, patch: pytest.MonkeyPatch, platform_name: str, kinds: dict[str, str]
+) -> list[str]:
+    """Return the disks of some volumes, given as file systems by device, on another system."""
+    mounts = [Mock(device=key, fstype=kinds[key], mountpoint=folder / key) for key in kinds]
+    for mount in mounts:
+        (mount.mountpoint / "sync").mkdir(parents=True)
+    patch.setattr(psutil, "disk_partitions", lambda **_: mounts)
+    patch.setattr(system.drives, "sys", Mock(platform=platform_name))
+    return [system.identify_disk(mount.mountpoint / "sync") for mount in mounts]
+
+
+def test_partitions_on_windows_are_one_disk_and_emmc_is_no_drive(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    disk_and_bus = {"C": (0, 12), "D": (0, 12), "USB": (1, 7), "VHD": (2, 15)}
+
+    def answer(device: str, control_code: int) -> list[int] | None:
+        if device not in disk_and_bus:
+            return None
+        disk, bus = disk_and_bus[device]
+        return {0x2D1080: [7, disk, len(device)], 0x2D1400: [0] * 7 + [bus]}[control_code]
+
+    monkeypatch.setattr(system.drives, "_query_windows_volume", answer)
+    kinds = dict.fromkeys([*disk_and_bus, "cloud"], "NTFS")
+    first, second, usb, *others = identify_disks(tmp_path, monkeypatch, "win32", kinds)
+    assert first == second != usb and system.UNKNOWN_DISK not in (first, usb)
+    assert others == [system.UNKNOWN_DISK] * 2
+    for mount in psutil.disk_partitions():
+        mount.opts = "rw,fixed"
+    monkeypatch.setattr(system.drives, "is_media_path", bool)
+    assert system.list_media_drives() == [tmp_path / "USB"]
+
+
+def test_volumes_on_macos_are_on_their_physical_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store = {"APFSPhysicalStores": [{"APFSPhysicalStore": "disk0s2"}]}
+    volumes = {
+        "disk3s5": store | {"ParentWholeDisk": "disk3"},
+        "disk0s4": {"ParentWholeDisk": "disk0"},
+        "disk4s1": {"ParentWholeDisk": "disk4", "BusProtocol": "USB"},
+        "disk5s1": {"ParentWholeDisk": "disk5", "BusProtocol": "Disk Image"},
+        "cloud": {"Error": True},
+    }
+    monkeypatch.setattr(system.drives, "_describe_on_macos", lambda k: plistlib.dumps(volumes[k]))
+    kinds = dict.fromkeys(volumes, "apfs") | {"server": "smbfs"}
+    *disks, share = identify_disks(tmp_path, monkeypatch, "darwin", kinds)
+    assert disks == ["disk0", "disk0", "disk4", system.UNKNOWN_DISK, system.UNKNOWN_DISK]
+    assert share not in disks

@@ -8,19 +8,31 @@ import sys
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 """The usual mount points of removable and network drives."""
 MOUNTS, BLOCK_DEVICES = Path("/proc/self/mounts"), Path("/sys/class/block")
 UNKNOWN_DISK = ""
-"""Stands for memory, and for a view of other folders, which may be on any disk."""
+"""Stands for memory, and for a disk image or a view of other folders, which may be on any disk."""
 _WITHOUT_INODES = re.compile(r"fat|msdos|fuse|cifs|smb|udf|vboxsf|9p", re.IGNORECASE)
 _VIEW_OR_MEMORY = re.compile(
     r"tmpfs|ramfs|devtmpfs|overlay|ecryptfs|fuse(\.(?!sshfs|s3fs|glusterfs).*)?"
 )
-_FILE_SHARE_ALL, _IOCTL_STORAGE_QUERY_PROPERTY, _BUS_TYPE_INDEX = 7, 0x2D1400, 7
-_EXTERNAL_WINDOWS_BUSES = (4, 7, 12)
-"""FireWire, USB and SD."""
+_NETWORK = re.compile(r"smbfs|nfs|afpfs|webdav")
+_FILE_SHARE_ALL = 7
+_IOCTL_STORAGE_QUERY_PROPERTY, _BUS_TYPE_INDEX = 0x2D1400, 7
+_IOCTL_STORAGE_GET_DEVICE_NUMBER = 0x2D1080
+_EXTERNAL_WINDOWS_BUSES = (4, 7)
+"""FireWire and USB. A fixed disk on the bus SD is built-in eMMC, since cards are removable."""
+_DISK_IMAGE_BUS = 15
+
+
+class _Mount(NamedTuple):
+    root: Path
+    device: str
+    kind: str
+    """The type of its file system."""
 
 
 def is_out_of_inodes(folder: Path) -> bool:
@@ -67,7 +79,7 @@ def _is_internal(device: str, options: str) -> bool:
     if "fixed" in options.split(","):  # Windows says that of USB hard disks and SSDs too.
         return _read_windows_bus(device) not in _EXTERNAL_WINDOWS_BUSES
     if sys.platform == "darwin":
-        return _is_internal_on_macos(device)
+        return bool(re.search(rb"OrExternalDevice</key>\s*<false/>", _describe_on_macos(device)))
     disk = _find_whole_disk(BLOCK_DEVICES / Path(device).resolve().name)
     if not disk.exists():
         return False
@@ -80,36 +92,41 @@ def _is_internal(device: str, options: str) -> bool:
 
 def _read_windows_bus(device: str) -> int | None:
     """Return the STORAGE_BUS_TYPE of a volume such as `D:`, or None if it is unknown."""
+    descriptor = _query_windows_volume(device, _IOCTL_STORAGE_QUERY_PROPERTY)
+    return descriptor[_BUS_TYPE_INDEX] if descriptor else None
+
+
+def _query_windows_volume(device: str, control_code: int) -> list[int] | None:
+    """Return the 32-bit words of a volume's answer to a control code, or None if it has none."""
     if sys.platform == "win32":
         import _winapi
 
-        descriptor = (ctypes.c_uint32 * 256)()  # STORAGE_DEVICE_DESCRIPTOR
-        query = (ctypes.c_uint32 * 3)()  # STORAGE_PROPERTY_QUERY, whose zeros ask for that.
+        answer = (ctypes.c_uint32 * 256)()
+        query = (ctypes.c_uint32 * 3)()  # These zeros ask for a STORAGE_DEVICE_DESCRIPTOR.
         with suppress(OSError):
             # A handle without any access needs no administrator.
             path = f"\\\\.\\{Path(device).drive}"
             handle = _winapi.CreateFile(path, 0, _FILE_SHARE_ALL, 0, _winapi.OPEN_EXISTING, 0, 0)
             is_answered = ctypes.windll.kernel32.DeviceIoControl(
                 ctypes.c_void_p(handle),
-                _IOCTL_STORAGE_QUERY_PROPERTY,
+                control_code,
                 query,
                 ctypes.sizeof(query),
-                descriptor,
-                ctypes.sizeof(descriptor),
+                answer,
+                ctypes.sizeof(answer),
                 ctypes.byref(ctypes.c_uint32()),
                 None,
             )
             _winapi.CloseHandle(handle)
-            return descriptor[_BUS_TYPE_INDEX] if is_answered else None
+            return list(answer) if is_answered else None
     return None
 
 
 @cache
-def _is_internal_on_macos(device: str) -> bool:
-    described = subprocess.run(
-        ["diskutil", "info", "-plist", device], capture_output=True, check=False
-    )
-    return bool(re.search(rb"RemovableMediaOrExternalDevice</key>\s*<false/>", described.stdout))
+def _describe_on_macos(device: str) -> bytes:
+    """Return a volume's property list, which is empty if diskutil does not know it."""
+    command = "diskutil", "info", "-plist", device
+    return subprocess.run(command, capture_output=True, check=False).stdout
 
 
 def _find_whole_disk(device: Path) -> Path:
@@ -120,6 +137,20 @@ def _find_whole_disk(device: Path) -> Path:
     return device.parent if (device / "partition").exists() else device
 
 
+def _find_mount(folder: Path) -> _Mount | None:
+    """Return the mount that holds a resolved path. A Windows network path has none."""
+    import psutil
+
+    partitions = psutil.disk_partitions(all=True)
+    mounts = {
+        Path(partition.mountpoint): (partition.device, partition.fstype)
+        for partition in partitions
+        if partition.mountpoint
+    }
+    root = next((path for path in (folder, *folder.parents) if path in mounts), None)
+    return None if root is None else _Mount(root, *mounts[root])
+
+
 def identify_place(folder: Path) -> str:
     """Identify a folder on a drive that renumbers its files on each mount, or else return "".
 
@@ -127,20 +158,43 @@ def identify_place(folder: Path) -> str:
     """
     import psutil
 
-    top = folder.resolve()
-    mounts = (partition for partition in psutil.disk_partitions(all=True) if partition.mountpoint)
-    kinds = {Path(partition.mountpoint): partition.fstype for partition in mounts}
-    root = next((path for path in (top, *top.parents) if path in kinds), None)
-    if root is None or not _WITHOUT_INODES.search(kinds[root]):
+    mount = _find_mount(top := folder.resolve())
+    if mount is None or not _WITHOUT_INODES.search(mount.kind):
         return ""
-    return f"{top.relative_to(root).as_posix()} on {psutil.disk_usage(str(root)).total} bytes"
+    size_bytes = psutil.disk_usage(str(mount.root)).total
+    return f"{top.relative_to(mount.root).as_posix()} on {size_bytes} bytes"
 
 
 def identify_disk(folder: Path) -> str:
-    """Identify the drive that holds a folder. On Linux, all its partitions count as one."""
+    """Identify the disk that holds a folder. All of its partitions count as one."""
+    if sys.platform == "linux":
+        return _identify_linux_disk(folder)
+    mount = _find_mount(folder.resolve())
+    if mount is None or _NETWORK.fullmatch(mount.kind):
+        return f"share {folder.stat().st_dev}"
+    identify = _identify_windows_disk if sys.platform == "win32" else _identify_macos_disk
+    return identify(mount.device)
+
+
+def _identify_windows_disk(device: str) -> str:
+    number = _query_windows_volume(device, _IOCTL_STORAGE_GET_DEVICE_NUMBER)
+    if number is None or _read_windows_bus(device) == _DISK_IMAGE_BUS:
+        return UNKNOWN_DISK
+    device_type, device_number, *_ = number
+    return f"disk {device_type}:{device_number}"
+
+
+def _identify_macos_disk(device: str) -> str:
+    described = _describe_on_macos(device)
+    # The parent of an APFS volume is only its container, so the physical store comes first.
+    for key in b"APFSPhysicalStore", b"ParentWholeDisk":
+        if disk := re.search(key + rb"</key>\s*<string>(disk\d+)", described):
+            return UNKNOWN_DISK if b">Disk Image<" in described else disk[1].decode()
+    return UNKNOWN_DISK
+
+
+def _identify_linux_disk(folder: Path) -> str:
     number = folder.stat().st_dev
-    if sys.platform != "linux":
-        return f"volume {number}"
     lines = map(str.split, MOUNTS.read_text(errors="surrogateescape").splitlines())
     mounted = {line[1]: (Path(line[0]), line[2]) for line in lines}
     top = folder.resolve()
