@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
@@ -60,17 +61,12 @@ def sync(
     )
     from fieldcam.storage.store.signing import parse_fingerprint
     from fieldcam.storage.sync import state
-    from fieldcam.storage.sync.drives import resolve_drive
-    from fieldcam.storage.sync.remotes import normalize_address, normalize_existing_address
+    from fieldcam.storage.sync.drives import locate_remotes, resolve_drive
+    from fieldcam.storage.sync.remotes import normalize_address
 
     data = resolve_data_path(data)
-    exchange: Callable[[Path, str], None] = partial(_push, report=narrate if as_json else emit)
-    named = normalize_address
-    if pull:
-        fingerprints = frozenset(map(parse_fingerprint, trust))
-        exchange = partial(_pull, fingerprints=fingerprints)
-        named = normalize_existing_address
-    elif trust:
+    fingerprints = frozenset(map(parse_fingerprint, trust))
+    if trust and not pull:
         raise InputError("--trust needs --pull.", "To trust an office, use --trust-office.")
     if trust_office is not None:
         state.trust_office(open_existing_folder(data).path, parse_fingerprint(trust_office))
@@ -78,10 +74,14 @@ def sync(
         retire_fingerprint(data, retire)
     if forget:
         _forget(data, target)
-    elif target is not None and not status:
-        exchange(data, named(resolve_drive(data, normalize_address(target))))
+    elif pull and not status:
+        _pull_folders(data, target, partial(_pull, data, fingerprints=fingerprints))
     elif not status:
-        _sync_all(exchange, data)
+        push = partial(_push, data, report=narrate if as_json else emit)
+        if target is None:
+            _sync_all(push, *locate_remotes(data))
+        else:
+            push(normalize_address(resolve_drive(data, normalize_address(target))))
     if target is None and not status and read_data_kind(data) is None:
         return  # A timer may run before the first walk.
     if as_json:
@@ -140,14 +140,37 @@ def _forget(data: Path, target: str | None) -> None:
     narrate(f"Forgot {name}. Nothing was deleted there.")
 
 
-def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
-    """Call `exchange` (push or pull) for every known remote, continuing after errors.
+def _pull_folders(data: Path, target: str | None, pull: Callable[[str], None]) -> None:
+    """Pull from a remote, or from all sync folders of a drive, and name any that are left there."""
+    from fieldcam.storage.sync.drives import find_inboxes, is_sync_folder, locate_remotes
+    from fieldcam.storage.sync.remotes import normalize_address, normalize_existing_address
+
+    absent: list[str] = []
+    if target is None:
+        present, absent = locate_remotes(data)
+    else:
+        address = normalize_address(target)
+        is_one_folder = is_sync_folder(Path(address)) and not os.path.ismount(address)
+        folders = [] if is_one_folder else find_inboxes(data, address)
+        present = list(map(str, folders)) or [normalize_existing_address(target)]
+    beside = {str(folder) for remote in present for folder in find_inboxes(data, remote)}
+    for folder in sorted(beside.difference(present)):
+        narrate(f"Skipped {folder}, which is another sync folder. To pull it too, name it.")
+    if target is not None and len(present) == 1:
+        pull(present[0])  # That an only remote is unreachable is an error.
+    else:
+        _sync_all(pull, present, absent)
+
+
+def _sync_all(
+    exchange: Callable[[str], None], present: Sequence[str], absent: Sequence[str]
+) -> None:
+    """Call `exchange` (push or pull) for each present remote, continuing after errors.
 
     An unreachable remote is reported on stderr but does not count as an error.
     """
-    from fieldcam.storage.sync.drives import explain_absence, locate_remotes
+    from fieldcam.storage.sync.drives import explain_absence
 
-    present, absent = locate_remotes(data)
     if not (present or absent):
         narrate("No remote is set up yet. Run `fieldcam sync TARGET` first.")
     failures = []
@@ -155,7 +178,7 @@ def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
         try:
             if target in absent:
                 raise explain_absence(target)
-            exchange(data, target)
+            exchange(target)
         except RemoteUnreachableError as error:
             narrate(f"{target.removesuffix(':')}: {error}")
         except FieldcamError as error:
@@ -218,6 +241,7 @@ def _pull(data: Path, target: str, fingerprints: frozenset[str]) -> None:
         refresh_remote_state(store, transport, target)
         has_new_device = store.journal.list_devices().keys() != known
         restored = _explain_restored_offices(store) if has_new_device else ()
+        narrate(f"From {target.removesuffix(':')}:")
         for line in (*format_pull_result(found), *format_open_matters(store), *restored):
             narrate(line)
     found.check_readable()

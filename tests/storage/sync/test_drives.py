@@ -204,3 +204,20 @@ def test_no_export_is_written_where_a_drive_used_to_be(
     code, _, err = run(capsys, "--data", laptop.path, "export", "csv", stick / "sizes.csv")
     assert code != ExitCode.OK and "not mounted" in err
     assert not any(stick.iterdir())
+
+
+@pytest.mark.parametrize("named", ["", "mistyped", DRIVE_FOLDER])
+def test_pull_fetches_every_folder_of_a_drive_or_names_it(
+    ports: Ports, laptop: Laptop, other: Laptop, tmp_path: Path, capsys: Capture, named: str
+) -> None:
+    stick, spare = ports.plug_in("STICK"), tmp_path / "spare"
+    laptop.send(stick / DRIVE_FOLDER)
+    other.send(stick / "safety-copy")
+    trust = "--trust", laptop.fingerprint, "--trust", other.fingerprint
+    code, _, err = run(capsys, "--data", spare, "sync", stick / named, "--pull", *trust)
+    assert code == ExitCode.OK
+    if named == DRIVE_FOLDER:
+        assert images(spare) == images(laptop.path) and f"Skipped {stick / 'safety-copy'}" in err
+        assert "safety-copy" in run(capsys, "--data", spare, "sync", "--pull")[2]
+    else:
+        assert images(spare) == images(laptop.path) | images(other.path) and "Skipped" not in err
