@@ -1,6 +1,7 @@
 """Lazily loaded ONNX networks."""
 
 import logging
+import re
 import threading
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -30,12 +31,14 @@ from fieldcam._util.cores import count_threads
 from fieldcam.errors import ModelError
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
-from fieldcam.vision.providers import CPU, OPENVINO, OPENVINO_PLUGIN
+from fieldcam.vision.providers import CPU, CUDA, OPENVINO, OPENVINO_PLUGIN, TENSORRT
 
 FEATURES = "features"
 """The name of the only input that is not an RGB image."""
 FLOAT32 = "tensor(float)"
 """onnxruntime's name for the float32 type."""
+HEAVY_OPERATOR = re.compile(r"Conv|MatMul|Gemm|Attention")
+"""Matches the operators that take most of a network's time, with their quantized forms."""
 Arrays = Mapping[str, npt.NDArray[Any]]
 log = logging.getLogger(__name__)
 
@@ -159,6 +162,8 @@ class OnnxModel:
         session = self._open()
         if self.provider not in session.get_providers():
             raise ModelError("The provider could not load its driver or libraries.")
+        if self.provider != CPU:
+            _check_placement(session, self.provider)
         if mismatch := self._signature.find_mismatch(session):
             raise ModelError(
                 f"{self.path.name} is the wrong kind of network: {mismatch}.",
@@ -173,11 +178,14 @@ class OnnxModel:
         is_plugin = self.provider == OPENVINO
         if is_plugin:
             options.add_provider_for_devices([_find_openvino_device()], {})
+        providers = [self.provider]
+        if self.provider == TENSORRT:  # The nodes that it rejects then stay on the GPU.
+            providers.append(CUDA)
         try:
             return onnxruntime.InferenceSession(
                 str(self.path),
                 options,
-                providers=None if is_plugin else [self.provider],
+                providers=None if is_plugin else providers,
                 enable_fallback=False,  # The result would record the wrong provider.
             )
         except InvalidProtobuf as error:
@@ -189,6 +197,24 @@ class OnnxModel:
                 f"{self.path.name} needs operators or external data files that are not available.",
                 "Export it as a single file with standard ONNX operators.",
             ) from error
+
+
+def _check_placement(session: onnxruntime.InferenceSession, provider: str) -> None:
+    """Raise ModelError unless a provider does most of a network's work.
+
+    ONNX Runtime silently leaves to the CPU each node for which the provider has no kernel.
+    """
+    placed = [
+        subgraph.ep_name
+        for subgraph in session.get_provider_graph_assignment_info()
+        for node in subgraph.get_nodes()
+        if HEAVY_OPERATOR.search(node.op_type)
+    ]
+    if 2 * (taken := placed.count(provider)) <= len(placed):
+        raise ModelError(
+            f"The provider can run {taken} of the network's {len(placed)} convolutions and matrix"
+            " products."
+        )
 
 
 @cache
@@ -219,6 +245,7 @@ def _make_session_options(threads: int) -> onnxruntime.SessionOptions:
     options.inter_op_num_threads = 1
     # Spinning threads would occupy a core between runs, which the UI needs.
     options.add_session_config_entry("session.intra_op.allow_spinning", "0")
+    options.add_session_config_entry("session.record_ep_graph_assignment_info", "1")
     options.log_severity_level = 3
     return options
 

@@ -14,16 +14,17 @@ from fieldcam.errors import InputError
 PROVIDERS_VARIABLE = "FIELDCAM_PROVIDERS"
 _SUFFIX = "ExecutionProvider"
 CPU = f"CPU{_SUFFIX}"
+CUDA = f"CUDA{_SUFFIX}"
+TENSORRT = f"Tensorrt{_SUFFIX}"
 OPENVINO = f"OpenVINO{_SUFFIX}"
 OPENVINO_PLUGIN = "onnxruntime_ep_openvino"
 PACKAGES = {
-    f"CUDA{_SUFFIX}": "onnxruntime-gpu",
-    f"Tensorrt{_SUFFIX}": "onnxruntime-gpu",
+    CUDA: "onnxruntime-gpu",
+    TENSORRT: "onnxruntime-gpu",
     f"Dml{_SUFFIX}": "onnxruntime-directml (Windows only)",
     f"CoreML{_SUFFIX}": "onnxruntime (macOS only)",
     OPENVINO: "onnxruntime-ep-openvino (Intel only)",
     f"MIGraphX{_SUFFIX}": "onnxruntime-migraphx",
-    f"QNN{_SUFFIX}": "onnxruntime-qnn",
 }
 """The package on PyPI that has each provider."""
 

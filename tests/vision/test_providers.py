@@ -1,9 +1,11 @@
 """A network uses an execution provider only while that gives the CPU's results."""
 
 import json
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import onnxruntime
@@ -20,14 +22,16 @@ from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.provider_selection import find_difference, load_pipeline
 from fieldcam.vision.providers import (
     CPU,
+    CUDA,
     PROVIDERS_VARIABLE,
+    TENSORRT,
     check_providers,
     describe_fallback,
     read_requested_providers,
 )
 from fieldcam.vision.self_test import SAMPLE_CAMERA, load_sample_pair
 
-CUDA = "CUDAExecutionProvider"
+AZURE = "AzureExecutionProvider"
 Fault = Callable[[np.ndarray], np.ndarray]
 
 
@@ -39,6 +43,10 @@ class FakeGpu:
     has_driver: bool = True
     is_stale: bool = False
     """Whether a session repeats its first result for each input shape."""
+    refused: str = "^$"
+    """A pattern of the operators that it leaves to the CPU."""
+    requested: list[str] = field(default_factory=list)
+    """The providers of the last session."""
 
 
 @pytest.fixture
@@ -55,10 +63,21 @@ def gpu(monkeypatch: pytest.MonkeyPatch) -> FakeGpu:
         ) -> None:
             super().__init__(path, options)
             self.is_gpu = CUDA in providers and fake.has_driver
+            self.requested = fake.requested = list(providers)
             self.first: dict[object, list[np.ndarray]] = {}
 
         def get_providers(self) -> list[str]:
-            return [CUDA, CPU] if self.is_gpu else [CPU]
+            return [*self.requested, CPU] if self.is_gpu else [CPU]
+
+        def get_provider_graph_assignment_info(self) -> list[Mock]:
+            subgraphs = super().get_provider_graph_assignment_info()
+            nodes = [node for subgraph in subgraphs for node in subgraph.get_nodes()]
+            left = [node for node in nodes if re.search(fake.refused, node.op_type)]
+            taken = [node for node in nodes if node not in left]
+            return [
+                Mock(ep_name=self.requested[0], get_nodes=lambda: taken),
+                Mock(ep_name=CPU, get_nodes=lambda: left),
+            ]
 
         def run(self, output_names: Sequence[str] | None, input_feed: Arrays) -> list[np.ndarray]:
             assert output_names is not None
@@ -101,7 +120,12 @@ def test_names_may_be_short(
 
 @pytest.mark.parametrize(
     ("value", "remedy"),
-    [("CUDA", "onnxruntime-gpu"), ("directml", "onnxruntime-directml"), ("gpu", "OpenVINO")],
+    [
+        ("CUDA", "onnxruntime-gpu"),
+        ("directml", "onnxruntime-directml"),
+        ("qnn", "unknown"),
+        ("gpu", "OpenVINO"),
+    ],
 )
 def test_absent_provider_gets_a_remedy(
     monkeypatch: pytest.MonkeyPatch, value: str, remedy: str
@@ -147,6 +171,37 @@ def test_failed_run_is_repeated_on_the_cpu(gpu: FakeGpu, fault: Fault | None) ->
         gpu.faults["disparity"] = fault
     np.testing.assert_array_equal(network.run(inputs)["disparity"], expected)
     assert network.provider == CPU
+
+
+def run_stereo_on(provider: str) -> OnnxModel:
+    image = np.random.default_rng(0).uniform(0, 255, (1, 3, 64, 64)).astype(np.float32)
+    network = OnnxModel(find_models().stereo.path, stereo.SIGNATURE)
+    network.use_provider(provider)
+    network.run({"left": image, "right": image})
+    return network
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(AZURE not in onnxruntime.get_available_providers(), reason="it is not built in")
+def test_provider_that_takes_no_node_is_not_named() -> None:
+    """This real provider has none of our operators, so it calls no server."""
+    network = run_stereo_on(AZURE)
+    assert network.provider == CPU and "can run 0 of" in network.failure
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("refused", "provider"), [("Conv", CPU), ("Shape|Gather", CUDA)])
+def test_provider_is_named_only_if_it_does_most_of_the_work(
+    gpu: FakeGpu, refused: str, provider: str
+) -> None:
+    gpu.refused = refused
+    assert run_stereo_on(CUDA).provider == provider
+
+
+@pytest.mark.integration
+def test_nodes_that_tensorrt_rejects_go_to_cuda(gpu: FakeGpu) -> None:
+    assert run_stereo_on(TENSORRT).provider == TENSORRT
+    assert gpu.requested == [TENSORRT, CUDA]
 
 
 def test_comparison_needs_the_same_fruit_in_any_order() -> None:

@@ -16,6 +16,13 @@ class OrtEpDevice:
     ep_name: str
     ep_metadata: dict[str, str]
 
+class OrtEpAssignedNode:
+    op_type: str
+
+class OrtEpAssignedSubgraph:
+    ep_name: str
+    def get_nodes(self) -> list[OrtEpAssignedNode]: ...
+
 class SessionOptions:
     intra_op_num_threads: int
     inter_op_num_threads: int
@@ -47,6 +54,7 @@ class InferenceSession:
         enable_fallback: bool = ...,
     ) -> None: ...
     def get_providers(self) -> list[str]: ...
+    def get_provider_graph_assignment_info(self) -> list[OrtEpAssignedSubgraph]: ...
     def get_inputs(self) -> list[NodeArg]: ...
     def get_outputs(self) -> list[NodeArg]: ...
     def run(
