@@ -207,6 +207,23 @@ def test_a_calibration_that_may_not_fit_is_installed_only_once_accepted(
     assert installed is not None and isinstance(load_camera(installed), StereoRig) == is_rig
 
 
+def test_opencv_file_of_the_zed_tool_is_read(tmp_path: Path) -> None:
+    angles, translation_mm = [0.002, 0.004, -0.0005], [-62.9, 0.1, -0.3]
+    path = tmp_path / "camera.yml"
+    path.write_text(
+        "%YAML:1.0\n---\nSize: [ 2208, 1242 ]\nunits: mm\n"
+        "K_LEFT: [1400.2, 0, 1104.3, 0, 1400.6, 620.8, 0, 0, 1]\n"
+        "K_RIGHT: [1401.1, 0, 1111.5, 0, 1401.4, 616.9, 0, 0, 1]\n"
+        "D_LEFT: [-0.17, 0.025, 0.0003, -0.0002, 0.001]\n"
+        "D_RIGHT: [-0.171, 0.026, 0.0002, -0.0001, 0.001]\n"
+        f"R: {angles}\nT: {translation_mm}\n"
+    )
+    rig = load_stereo_rig(path)
+    assert rig.size_px == (2208, 1242)
+    distance_mm = triangulate_mm(rig, angles, translation_mm)
+    assert distance_mm == pytest.approx(np.linalg.norm(POINT_MM), abs=0.1)
+
+
 @pytest.mark.integration
 def test_only_raw_frames_are_rectified() -> None:
     camera = load_calibrated_camera(ZED.with_name("zed_barrel.conf"))

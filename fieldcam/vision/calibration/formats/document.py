@@ -109,7 +109,12 @@ class CalibrationDocument:
         return values.reshape(shape)
 
     def rotation(self, *names: str) -> Array:
-        """Return an entry as a validated (3, 3) float64 rotation matrix."""
+        """Return an entry as a validated (3, 3) float64 rotation matrix.
+
+        Three numbers are a rotation vector in radians, as in OpenCV.
+        """
+        if (vector_rad := self.numbers(*names)).size == 3:
+            return to_rotation_matrix(vector_rad)
         rotation = self.matrix((3, 3), *names)
         deviation = np.abs(rotation @ rotation.T - np.eye(3)).max()
         if deviation > 1e-3 or np.linalg.det(rotation) < 0:
@@ -121,7 +126,7 @@ class CalibrationDocument:
         for width, height in (("image_width", "image_height"), ("width", "height")):
             if self.has(width) and self.has(height):
                 return self._checked_size(self.numbers(width), self.numbers(height))
-        for name in ("image_size", "imageSize", "size", "resolution"):
+        for name in ("image_size", "imageSize", "size", "Size", "resolution"):
             if self.has(name):
                 size = self.matrix((2,), name)
                 return self._checked_size(size[:1], size[1:])
@@ -158,6 +163,14 @@ class CalibrationDocument:
         if not all(0 < side <= MAX_SIDE_PX for side in size):
             raise self.make_error(f"has an invalid image size of {size[0]} x {size[1]} pixels.")
         return size
+
+
+def to_rotation_matrix(vector_rad: Array) -> Array:
+    """Apply Rodrigues' formula, because the UI process may load neither OpenCV nor SciPy."""
+    angle = float(np.linalg.norm(vector_rad))
+    cross = np.cross(np.eye(3), vector_rad)
+    second_order = np.sinc(angle / 2 / np.pi) ** 2 / 2 * cross @ cross
+    return np.asarray(np.eye(3) + np.sinc(angle / np.pi) * cross + second_order, np.float64)
 
 
 def _parse_number(item: object) -> float:

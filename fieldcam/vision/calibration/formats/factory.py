@@ -12,7 +12,11 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.errors import CalibrationError
-from fieldcam.vision.calibration.formats.document import Array, CalibrationDocument
+from fieldcam.vision.calibration.formats.document import (
+    Array,
+    CalibrationDocument,
+    to_rotation_matrix,
+)
 from fieldcam.vision.calibration.formats.lenses import to_strings
 
 ZED_SECTION = re.compile(r"^[ \t]*\[(?:LEFT|RIGHT)_CAM_\w+\]", re.MULTILINE)
@@ -85,7 +89,7 @@ def _convert_zed(document: CalibrationDocument, size_px: Size | None) -> Calibra
     angles_rad = [_read_number(stereo, f"{key}_{name.lower()}") for key in ("rx", "cv", "rz")]
     translation_mm = -_read_number(stereo, "baseline"), read_optional("ty"), read_optional("tz")
     lenses = [_read_zed_lens(document, side, name) for side in ("LEFT", "RIGHT")]
-    rotation = _to_rotation_matrix(np.array(angles_rad))
+    rotation = to_rotation_matrix(np.array(angles_rad))
     converted = _build_document(
         document, sizes[name], lenses, rotation, np.array(translation_mm), "mm"
     )
@@ -155,14 +159,6 @@ def _fit_rational_model(lens: CalibrationDocument, matrix: Array, size_px: Size)
     raise lens.make_error(
         "describes a fisheye lens, which fieldcam cannot rectify.", CALIBRATE_HINT
     )
-
-
-def _to_rotation_matrix(vector_rad: Array) -> Array:
-    """Apply Rodrigues' formula, because the UI process may load neither OpenCV nor SciPy."""
-    angle = float(np.linalg.norm(vector_rad))
-    cross = np.cross(np.eye(3), vector_rad)
-    second_order = np.sinc(angle / 2 / np.pi) ** 2 / 2 * cross @ cross
-    return np.asarray(np.eye(3) + np.sinc(angle / np.pi) * cross + second_order, np.float64)
 
 
 def _convert_depthai(document: CalibrationDocument, size_px: Size | None) -> CalibrationDocument:
