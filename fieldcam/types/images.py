@@ -256,6 +256,13 @@ class Calibration:
         )
         return WorkingRange(min(near_mm, MAX_NEAR_FRACTION * far_mm), far_mm)
 
+    @property
+    def has_working_range(self) -> bool:
+        """Whether the cameras are close enough together to measure at even the far limit."""
+        far_mm = self.working_range.far_mm
+        has_overlap = self.disparity_px(far_mm) <= self.width_px / 2
+        return has_overlap and far_mm >= MIN_RANGE_BASELINES * self.baseline_mm
+
     def subsample(self, step: int) -> Calibration:
         """Return the calibration of an image of every `step`th pixel, starting at pixel 0."""
         size_px = self.width_px // step, self.height_px // step

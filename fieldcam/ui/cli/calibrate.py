@@ -24,6 +24,7 @@ from fieldcam.ui.cli.print_tags import PRINT_HINT
 
 if TYPE_CHECKING:
     from fieldcam.formats.capture_folders import PairFolder
+    from fieldcam.types import Calibration
     from fieldcam.vision.calibration.boards import Board
     from fieldcam.vision.calibration.procedure import BoardPair, CalibrationResult
 
@@ -284,7 +285,11 @@ def _install_file(
     from fieldcam.vision.calibration.formats.readers import load_raw_camera
     from fieldcam.vision.calibration.formats.sources import read_serials
     from fieldcam.vision.calibration.procedure import format_calibration_files
-    from fieldcam.vision.calibration.rig import StereoRig, format_rectified_calibration
+    from fieldcam.vision.calibration.rig import (
+        NO_RANGE_WARNING,
+        StereoRig,
+        format_rectified_calibration,
+    )
 
     attached = None if out else find_full_resolution(find_data_path(data))
     serials = None if out else _match_factory_file(path, find_data_path(data))
@@ -298,8 +303,10 @@ def _install_file(
     lines = (
         f"Baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px, images of"
         f" {camera.width_px} x {camera.height_px} px.",
-        f"Working range: {camera.working_range.label}.",
+        _format_range(camera),
     )
+    if not camera.has_working_range:
+        warnings.append(NO_RANGE_WARNING)
     report = {
         "size_px": camera.size_px,
         "baseline_mm": camera.baseline_mm,
@@ -307,6 +314,10 @@ def _install_file(
         "warnings": list(dict.fromkeys([*warnings, *_read_warnings(path)])),
     }
     _Destination.open(out, data, is_accepted).save(files, report, lines, as_json)
+
+
+def _format_range(camera: Calibration) -> str:
+    return f"Working range: {camera.working_range.label if camera.has_working_range else 'none'}."
 
 
 class _Report(msgspec.Struct):
@@ -389,6 +400,6 @@ def _format_summary(result: CalibrationResult) -> Iterator[str]:
         f" px (left {left.camera_matrix[0, 0]:.1f}, right {right.camera_matrix[0, 0]:.1f})."
     )
     yield f"Vertical error after rectification: {result.rows_px:.2f} px."
-    yield f"Working range: {camera.working_range.label}."
+    yield _format_range(camera)
     if result.rig.is_swapped:
         yield "This camera delivers its right image first. fieldcam will exchange the two."

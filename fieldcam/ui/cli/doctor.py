@@ -209,6 +209,7 @@ def check_calibration(data: Path) -> Check:
     """Check that the data folder has a current calibration and that it can be loaded."""
     from fieldcam.vision.calibration.formats.readers import load_camera
     from fieldcam.vision.calibration.history import find_current_calibration
+    from fieldcam.vision.calibration.rig import NO_RANGE_WARNING
 
     try:
         path = find_current_calibration(data)
@@ -225,6 +226,8 @@ def check_calibration(data: Path) -> Check:
         else (found.rectified, "")
     )
     numbers = f"baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px"
+    if not camera.has_working_range:
+        return Check("calibration", Health.WARNING, f"{numbers}. {NO_RANGE_WARNING}")
     numbers += f", working range {camera.working_range.label}"
     return Check("calibration", Health.GOOD, f"{path.parent.name}: {numbers}{remark}")
 

@@ -36,7 +36,7 @@ from fieldcam.vision.calibration.formats.document import (
     SWAPPED,
     Array,
 )
-from fieldcam.vision.calibration.rig import RigLens, StereoRig
+from fieldcam.vision.calibration.rig import NO_RANGE_WARNING, RigLens, StereoRig
 from fieldcam.vision.calibration.solver import (
     RawStereo,
     ViewFit,
@@ -138,7 +138,7 @@ class CalibrationResult:
         return tuple(self._warnings())
 
     def _warnings(self) -> Iterator[str]:
-        """Yield warnings about high reprojection or epipolar error and missing board poses."""
+        """Yield warnings about high errors, an unusable camera and missing board poses."""
         if self.rms_px > POOR_PX:
             yield (
                 f"The reprojection error is {self.rms_px:.2f} px. Is the board flat, and are"
@@ -146,6 +146,8 @@ class CalibrationResult:
             )
         if self.rows_px > POOR_ROWS_PX:
             yield f"The epipolar error is {self.rows_px:.2f} px. Are the pairs synchronized?"
+        if not self.rig.rectified.has_working_range:
+            yield NO_RANGE_WARNING
         missing = self.coverage.missing_hints
         if missing:
             yield f"No photo shows the board {'; '.join(missing)}."

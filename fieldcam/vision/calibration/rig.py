@@ -17,6 +17,10 @@ FEW_SQUARES = 10.0
 """A baseline is usually less than this many board squares and more than this many mm."""
 FOCAL_TOLERANCE = 1e-4
 """The relative tolerance within which rectified focal lengths are equal."""
+NO_RANGE_WARNING = (
+    "This camera has no working range, because its lenses are too far apart for its resolution."
+    " Check the baseline and its unit, or use a higher resolution."
+)
 
 
 @dataclass(frozen=True, slots=True, eq=False)

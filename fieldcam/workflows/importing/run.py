@@ -416,9 +416,7 @@ class _ImportJob:
         pair = read_pair_files(file)
         # Only decoding reveals damage in these formats.
         if not {pair.left.suffix, pair.right.suffix}.isdisjoint((".jpg", ".tif")):
-            next(
-                self._decoder.run("check_pair", file.left, file.right)
-            )
+            next(self._decoder.run("check_pair", file.left, file.right))
         left, right = (
             self._cache.save(image_file.content, image_file.suffix)
             for image_file in (pair.left, pair.right)

@@ -13,7 +13,8 @@ from support.cli import Capture, run
 from export.simulator import BlockPlan, render_capture
 from export.simulator.cameras import CameraPreset
 from fieldcam.errors import CalibrationError, ExitCode
-from fieldcam.types import ImageU8, StereoPair
+from fieldcam.types import Calibration, ImageU8, StereoPair
+from fieldcam.ui.cli.doctor import check_calibration
 from fieldcam.vision.calibration.formats.document import SUPPORTED_FORMATS
 from fieldcam.vision.calibration.formats.readers import (
     EQUIDISTANT_WARNING,
@@ -23,7 +24,7 @@ from fieldcam.vision.calibration.formats.readers import (
 )
 from fieldcam.vision.calibration.history import find_current_calibration
 from fieldcam.vision.calibration.rectification import load_calibrated_camera
-from fieldcam.vision.calibration.rig import RigLens, StereoRig
+from fieldcam.vision.calibration.rig import RigLens, StereoRig, format_rectified_calibration
 
 ZED = Path(__file__).parents[2] / "samples" / "calibration" / "zed.conf"
 POINT_MM = np.array([[40.0, -70.0, 400.0]])
@@ -222,6 +223,20 @@ def test_opencv_file_of_the_zed_tool_is_read(tmp_path: Path) -> None:
     assert rig.size_px == (2208, 1242)
     distance_mm = triangulate_mm(rig, angles, translation_mm)
     assert distance_mm == pytest.approx(np.linalg.norm(POINT_MM), abs=0.1)
+
+
+@pytest.mark.parametrize(("focal_px", "baseline_mm"), [(740, 500), (740, 150), (5000, 300)])
+def test_camera_without_a_working_range_is_not_put_to_use(
+    capsys: Capture, tmp_path: Path, focal_px: float, baseline_mm: float
+) -> None:
+    path, data = tmp_path / "right.yaml", tmp_path / "data"
+    camera = Calibration(1280, 720, focal_px, 641.5, 358.2, baseline_mm)
+    path.write_bytes(format_rectified_calibration(camera))
+    _, out, _ = run(capsys, "--data", data, "calibrate", path)
+    assert "Working range: none." in out and "too far apart" in out
+    assert find_current_calibration(data) is None
+    run(capsys, "--data", data, "calibrate", path, "--accept")
+    assert "no working range" in check_calibration(data).text
 
 
 @pytest.mark.integration
