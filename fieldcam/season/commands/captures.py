@@ -87,7 +87,7 @@ def discard_foreign_photo(visit: OpenVisit, key: EntryId) -> None:
 
 def confirm_date(visit: OpenVisit, tag_id: int, day: date) -> str:
     """Record that a scan's photos are all of its day, although their sizes differ."""
-    visit.store.append(events.DateConfirmed(visit.get_id_on(day), tag_id))
+    visit.store.append(events.DateConfirmed(visit.get_id_on(day, tag_id), tag_id))
     return f"The photos of tag {tag_id} keep their date."
 
 

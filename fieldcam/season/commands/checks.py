@@ -108,7 +108,7 @@ def store_list(
     before = visit.now.season.load_lists(tag_id)
     visit.store.save_lists(visit.now.season, [tag_id])  # The later lists must stay as they are.
     stored = edited.scan.stored
-    visit_id = visit.get_id_on(day)
+    visit_id = visit.get_id_on(day, tag_id)
     event = events.ListStored(
         visit_id, tag_id, stored, summary, not stored.is_known, before.bases[day]
     )

@@ -43,7 +43,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     # A repeated count of 0 still has an effect, because it sets aside any views since the last.
     has_views_since = not fruitlets and (scan.active or listed.outcome is not ScanOutcome.BARE)
     if scan.count != fruitlets or has_views_since:
-        visit.store.append(events.Counted(visit.get_id_on(day), tag_id, fruitlets))
+        visit.store.append(events.Counted(visit.get_id_on(day, tag_id), tag_id, fruitlets))
 
     listed = visit.now.season.load_list(tag_id, day)
     if not fruitlets:

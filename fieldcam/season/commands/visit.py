@@ -100,14 +100,18 @@ class OpenVisit(VisitReader):
         if question and not self.is_approved:
             raise ApprovalRequiredError(question)
 
-    def get_id_on(self, day: date) -> EntryId:
-        """Return the visit ID under which to record an event about the block's visit on `day`.
+    def get_id_on(self, day: date, tag_id: int) -> EntryId:
+        """Return the visit ID under which to record an event about a cluster's scan on `day`.
 
-        A day has several IDs if several crews started it. This visit's own is preferred, and
-        otherwise the oldest. Raise CommandRefusedError if no visit has that date any longer.
+        A day has several IDs if several crews started it. That of the scan's photos is preferred,
+        because their laptop may know no other. Next come this visit's own and the oldest. Raise
+        CommandRefusedError if no visit has that date any longer.
         """
         if (visit := self.now.season.visits.get(day)) is None:
             raise CommandRefusedError("The date of this visit has changed. Look at it again.")
+        for capture in reversed(self.now.season.get_scan(tag_id, day).captures):
+            if capture.taken.visit in visit.ids:
+                return capture.taken.visit
         return self.id if self.id in visit.ids else visit.ids[0]
 
     def check_not_exposing(self, tag_id: int | None, day: date) -> None:
