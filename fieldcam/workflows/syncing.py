@@ -1,10 +1,10 @@
-"""A laptop's sync and an office's ingest, each with its side of the pairing.
+"""A laptop's two-way sync and an office's ingest, each with its side of the pairing.
 
 The command line, the app and the demo all use these functions, and differ only in how they show
 progress and ask the pairing question.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -20,6 +20,7 @@ from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import StoreReader, open_read_only
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.storage.sync import office
+from fieldcam.storage.sync.corrections import Corrections, pull_corrections
 from fieldcam.storage.sync.drives import (
     find_format_1_folders,
     find_inboxes,
@@ -68,6 +69,7 @@ class SyncResult:
 
     status: SyncStatus
     remote: RemoteStatus
+    corrections: Corrections = Corrections()  # noqa: RUF009 (it is immutable)
 
     @property
     def is_confirmed(self) -> bool:
@@ -107,7 +109,7 @@ def _inspect_drive(data: Path, root: Path) -> Drive | None:
 def sync_to_remote(
     store: StoreReader, target: str, on_progress: Callable[[int, int], None], ask: Ask
 ) -> SyncResult:
-    """Push a data folder to a remote, and read the offices' receipts there.
+    """Push a data folder to a remote, and fetch the offices' receipts and corrections there.
 
     Args:
         store: The data folder.
@@ -121,20 +123,28 @@ def sync_to_remote(
     """
     data = store.folder.path
     transport = open_remote(target)
-    with closing(push_folder(store, transport, target)) as steps:
-        for step in steps:
-            if step.total:
-                on_progress(step.done, step.total)
+
+    def push() -> None:
+        with closing(push_folder(store, transport, target)) as steps:
+            for step in steps:
+                if step.total:
+                    on_progress(step.done, step.total)
+
+    # The photos go first, so that no fault in what comes back can hold them up.
+    push()
+    corrections = pull_corrections(store, transport)
+    if corrections.has_arrived:
+        push()  # A corrected list may have made this folder store later ones anew.
     state = load_remote_state(data, target, transport)
     if state.sent != state.log_bytes.keys():
         raise RemoteError(
             f"{target} keeps an incomplete log and does not allow replacing it.",
             "Sync again after the office's next ingest, which removes it within a day.",
         )
-    result = _load_result(store, target, state.place)
+    result = _load_result(store, target, state.place, corrections)
     for fingerprint in result.remote.unknown_offices:
         if ask(format_office_question(fingerprint)):
-            result = accept_office(store, result.remote, fingerprint)
+            result = accept_office(store, result, fingerprint)
     return result
 
 
@@ -146,29 +156,34 @@ def format_office_question(fingerprint: str) -> str:
     )
 
 
-def accept_office(store: StoreReader, remote: RemoteStatus, fingerprint: str) -> SyncResult:
-    """Trust an office, and read its receipts on a remote without writing to that.
+def accept_office(store: StoreReader, result: SyncResult, fingerprint: str) -> SyncResult:
+    """Trust an office, and fetch its receipts and corrections without writing to the remote.
 
-    If the drive has been unplugged since its sync, the receipts count from the next one.
+    If the drive has been unplugged since the sync that gave `result`, the next one fetches them.
     """
     trust_office(store.folder.path, fingerprint)
+    remote = result.remote
+    corrections = result.corrections
     with suppress(RemoteUnreachableError, StorageError):
         transport = open_remote(remote.target)
         if get_remote_id(transport) == remote.place:
+            corrections = corrections.join(pull_corrections(store, transport))
             refresh_remote_state(store, transport, remote.target)
-    return _load_result(store, remote.target, remote.place)
+    return _load_result(store, remote.target, remote.place, corrections)
 
 
-def _load_result(store: StoreReader, target: str, remote_id: str) -> SyncResult:
+def _load_result(
+    store: StoreReader, target: str, remote_id: str, corrections: Corrections
+) -> SyncResult:
     status = compute_sync_status(store)
     for remote in status.targets:
         if (remote.target, remote.place) == (target, remote_id):
-            return SyncResult(status, remote)
+            return SyncResult(status, remote, corrections)
     raise RemoteError(f"{target} has received nothing.", "Check the address, and sync again.")
 
 
-def format_sync_result(result: SyncResult) -> list[str]:
-    """Return two lines, on the remote and on the office, and one more for each problem."""
+def format_sync_result(result: SyncResult, max_changes: int | None = None) -> list[str]:
+    """Return two lines, on the remote and on the office, and more for problems and changes."""
     status = result.status
     remote = result.remote
     content = format_count(status.records - remote.records_waiting, "record")
@@ -185,7 +200,7 @@ def format_sync_result(result: SyncResult) -> list[str]:
     fingerprint = f"This laptop's fingerprint is {status.fingerprint}."
     if status.is_office and not status.records_confirmed:
         confirmed = (
-            "Laptops get them with `fieldcam sync --pull`. This office's fingerprint is"
+            "Laptops get the corrections with their next sync. This office's fingerprint is"
             f" {status.fingerprint}."
         )
     elif result.is_confirmed:
@@ -194,7 +209,18 @@ def format_sync_result(result: SyncResult) -> list[str]:
         confirmed = f"The office has confirmed the earlier ones. {fingerprint}"
     else:
         confirmed = f"No office has confirmed them yet with `fieldcam office ingest`. {fingerprint}"
-    return [copied, confirmed, *iter_remote_problems(remote)]
+    problems = *result.corrections.problems, *iter_remote_problems(remote)
+    changes = _format_changes(result.corrections.changes, max_changes)
+    return [copied, confirmed, *problems, *changes]
+
+
+def _format_changes(changes: Sequence[str], max_changes: int | None) -> Iterator[str]:
+    if changes:
+        yield f"Received {format_count(len(changes), 'change')} from the office:"
+    listed = changes[:max_changes]
+    yield from (f"  {change}" for change in listed)
+    if others := len(changes) - len(listed):
+        yield f"  and {others:,} more"
 
 
 def iter_remote_problems(remote: RemoteStatus) -> Iterator[str]:

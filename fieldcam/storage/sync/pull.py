@@ -26,7 +26,7 @@ from fieldcam.errors import InputError, RemoteError, StorageBusyError, StorageEr
 from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.events import DeviceNamed, DeviceRetired
 from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects, check_present
-from fieldcam.storage.store.journal import NeededFile
+from fieldcam.storage.store.journal import NeededFile, is_image
 from fieldcam.storage.store.recovery import FileFault, FileProblem
 from fieldcam.storage.store.signing import format_fingerprint
 from fieldcam.storage.store.store import Store, StoreReader
@@ -47,6 +47,7 @@ ZERO_TAIL = bytes(4096)
 """Some programs give a file its full size before they copy it, so it ends in zeros meanwhile."""
 NO_FILE = "it is a link or cannot be read"
 TOO_LARGE = "it is too large"
+HAS_PHOTOS = "it or an earlier one has photos"
 
 Admits = Callable[[EntryId], bool]
 """Tells whether a data folder accepts a device's entries."""
@@ -109,12 +110,17 @@ class PullResult:
             )
 
 
-def pull_remote(store: Store, transport: Transport, admits: Admits) -> PullResult:
-    """Fetch the admitted devices' new entries and their files from a remote into the store."""
+def pull_remote(
+    store: Store, transport: Transport, admits: Admits, *, takes_photos: bool = True
+) -> PullResult:
+    """Fetch the admitted devices' new entries and their files from a remote into the store.
+
+    Without `takes_photos`, a device's logs are refused from the first one with a photo on.
+    """
     result = PullResult()
     with _open_staging(store) as folder:
         known = len(store.journal.list_records())
-        _pull_entries(store, transport, admits, folder, result)
+        _pull_entries(store, transport, admits, takes_photos, folder, result)
         result.new = len(store.journal.list_records()) - known
         _pull_objects(store, transport, folder, result)
     return result
@@ -160,7 +166,12 @@ def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
 
 
 def _pull_entries(
-    store: Store, transport: Transport, admits: Admits, folder: Path, result: PullResult
+    store: Store,
+    transport: Transport,
+    admits: Admits,
+    takes_photos: bool,
+    folder: Path,
+    result: PullResult,
 ) -> None:
     """Store the valid entries of each new log, and note the refused logs in `result`."""
     sizes = transport.list(LOG_FOLDER)
@@ -183,11 +194,16 @@ def _pull_entries(
     names = [name for name in names if name.path in fetched]
     # A retirement may arrive together with the stolen laptop's later entries.
     wanted = _WantedEntries(store, _iter_device_entries(store, names, folder))
+    stopped = set[EntryId]()
     for name in names:
         try:
             log = _read_log(store, name, folder)
         except InvalidLogError as refused:
             result.refused[name] = str(refused)
+            continue
+        if not takes_photos and (name.device in stopped or _has_photo(log)):
+            stopped.add(name.device)
+            result.refused[name] = HAS_PHOTOS
             continue
         seqs = wanted.select(name)
         entries = [verified for verified in log.entries if verified.entry.seq in seqs]
@@ -197,6 +213,11 @@ def _pull_entries(
             result.partial[name] = log.skipped
         is_whole = name not in result.refused and not log.skipped
         store.ingest(entries, name.path if is_whole else "")
+
+
+def _has_photo(log: ParsedLog) -> bool:
+    stated = (event for verified in log.entries for event in verified.entry.events)
+    return any(is_image(file.name) for event in stated for file in event.files)
 
 
 class _WantedEntries:

@@ -23,7 +23,7 @@ from fieldcam.storage.sync.state import (
     read_office_receipts,
     read_trusted_offices,
 )
-from fieldcam.storage.sync.trust import find_retirements
+from fieldcam.storage.sync.trust import find_other_offices, find_retirements
 from fieldcam.types import EntryId
 
 _FROM_START: Mapping[EntryId, int] = MappingProxyType({})
@@ -116,6 +116,7 @@ def count_unsynced(store: StoreReader, after: Mapping[EntryId, int] = _FROM_STAR
     `after` holds each device's last sequence number that is of no interest.
     """
     copies = _list_safe_copies(_load_states(store.folder.path)) + _list_laptop_copies(store)
+    copies.append(_find_office_work(store))
     if any(copy.missing for copy in copies):  # Only then must each photo's files be looked up.
         status = compute_sync_status(store)
         return Unsynced(status.waiting, status.records_waiting)
@@ -139,14 +140,15 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     files = set(store.objects.iter_names())
     local = {capture.id for capture in captures if not any(map(is_image, capture.files - files))}
     named: set[EntryId] = set()
-    confirmed: set[EntryId] = set()
+    office_work = _find_office_work(store)
+    confirmed = _find_copied(captures, [office_work])
     targets = []
     trusted = read_trusted_offices(data)
     retired = set(find_retirements(store))
     records = store.journal.list_records()
     states = _load_states(data)
     laptop_copies = _list_laptop_copies(store)
-    safe_copies = _list_safe_copies(states) + laptop_copies
+    safe_copies = [*_list_safe_copies(states), *laptop_copies, office_work]
     confirmed_copies = [copy for state in states for copy in _list_office_copies(state)]
     for state in states:
         remote_copy = _Copy(state.sent, state.lacking)
@@ -181,7 +183,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
         fingerprint=format_fingerprint(own),
         earlier_fingerprints=tuple(map(format_fingerprint, earlier)),
         records=len(records),
-        records_confirmed=_count_copied(records, confirmed_copies),
+        records_confirmed=_count_copied(records, [*confirmed_copies, office_work]),
         records_waiting=len(records) - _count_copied(records, safe_copies),
         received=len(local & _find_copied(captures, laptop_copies)),
         records_received=_count_copied(records, laptop_copies),
@@ -214,6 +216,14 @@ def _list_office_copies(state: RemoteState) -> list[_Copy]:
     """Return what each trusted office has confirmed by a receipt on a remote."""
     receipts = state.receipts.values()
     return [_Copy(receipt.taken & state.sent, receipt.missing) for receipt in receipts]
+
+
+def _find_office_work(store: StoreReader) -> _Copy:
+    """Return the trusted offices' own entries that were pulled, which need no receipt."""
+    trusted = find_other_offices(store)
+    logs = store.journal.list_ingested_logs()
+    pulled = (path for path in logs if format_fingerprint(path.split("/")[1]) in trusted)
+    return _Copy(frozenset(pulled), frozenset())
 
 
 def _list_laptop_copies(store: StoreReader) -> list[_Copy]:

@@ -76,3 +76,9 @@ def get_admitted_devices(store: StoreReader) -> frozenset[EntryId]:
     named = {statement.event.device for statement in namings if statement.entry.device in own}
     retired = find_retirements(store)
     return frozenset(own).union(key for key in named if format_fingerprint(key) not in retired)
+
+
+def find_other_offices(store: StoreReader) -> frozenset[str]:
+    """Return the fingerprints of the trusted offices, unless one is this folder itself."""
+    own = map(format_fingerprint, store.own_devices)
+    return read_trusted_offices(store.folder.path).difference(own)

@@ -24,7 +24,7 @@ COMMANDS = {
             "Analyze and store the videos of a walk, a folder of photos, or a caliper table.",
         ),
         "demo": ("demo:play_demo", "Play a recorded walk, a retake and a sync."),
-        "sync": ("sync:sync", "Push photos to a remote, or pull from one."),
+        "sync": ("sync:sync", "Copy photos to a remote, and fetch the office's corrections."),
         "backup": (
             "maintenance:backup",
             "Copy all photos and records to a folder, and verify every file.",

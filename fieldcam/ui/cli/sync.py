@@ -42,15 +42,15 @@ def sync(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Push photos to a remote, or pull from one.
+    """Copy photos to a remote, and fetch the office's corrections.
 
     Args:
         target: A drive, a folder, `HOST:DIR` or `s3://BUCKET/DIR` (default: all known remotes).
         status: Show the sync status without syncing.
-        pull: Pull the data that other laptops and the office pushed to the remote.
+        pull: Fetch everything instead, including other laptops' photos.
         forget: Stop syncing to TARGET; its files are kept.
-        trust_office: Accept this office's receipts from now on; `office status` shows its
-            fingerprint.
+        trust_office: Accept this office's receipts and corrections from now on; `office status`
+            shows its fingerprint.
         retire: Accept no more receipts or data from this lost office or laptop.
         trust: With `--pull`, accept this device's data without asking. Can be repeated.
     """

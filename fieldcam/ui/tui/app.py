@@ -32,6 +32,7 @@ from fieldcam.ui.tui.screens.help_screen import HelpScreen
 from fieldcam.ui.tui.screens.route_screen import RouteScreen
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.start_screen import StartScreen
+from fieldcam.ui.tui.screens.sync_control import SyncEnded
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.season_app import SeasonApp
 from fieldcam.ui.tui.start_options import StartOptions, StartWalk
@@ -209,6 +210,16 @@ class FieldcamApp(SeasonApp):
         """Pass a letter of a caliper reading to the Calipers screen, if that is on top."""
         if isinstance(self.screen, CaliperScreen):
             self.screen.add_to_unit(character)
+
+    def on_sync_ended(self, event: SyncEnded) -> None:
+        """Show the office's corrections on the screens that are open."""
+        if event.result is None or not event.result.corrections.has_arrived:
+            return
+        if self.walk is not None:
+            self.walk.refresh()
+        for screen in self.screen_stack:
+            if isinstance(screen, StartScreen):
+                screen.reload()
 
     def action_sync(self) -> None:
         """Offer to sync to a drive that is plugged in, or to another remote."""

@@ -14,14 +14,19 @@ from unittest.mock import Mock
 import pytest
 from support.factories.states import AIM
 from support.growers import Grower, open_app
+from support.requests import apply, on
 from support.screens import SMALL, AppDriver, drive
 from support.sync import Laptop, Office, Ports, images
+from support.walks.stored import FIRST_DAY, StoredWalk
 from textual.widget import Widget
 from textual.widgets import Digits
 
 from fieldcam._util import system
+from fieldcam.season.commands.checks import remove
+from fieldcam.season.commands.visit import OpenVisit
+from fieldcam.storage.journal.events import BlockRenamed, VisitNoted
 from fieldcam.storage.sync.push import PushProgress
-from fieldcam.storage.sync.state import read_trusted_offices
+from fieldcam.storage.sync.state import read_trusted_offices, trust_office
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.sync import PairingDialog
@@ -343,3 +348,50 @@ def test_a_count_may_end_while_the_start_screen_closes(laptop: Laptop) -> None:
     with open_app(laptop.path, date(2026, 5, 21)) as app:
         asyncio.run(run())
     assert app.sync.unsynced == late and not app.return_code
+
+
+@pytest.mark.parametrize("is_paired", [True, False])
+def test_s_brings_the_offices_corrections_to_the_open_screen(
+    laptop: Laptop, stick: Path, office: Office, is_paired: bool
+) -> None:
+    if is_paired:
+        trust_office(laptop.path, office.fingerprint)
+    with office.opened() as store:
+        walk = StoredWalk(store)
+        apply(OpenVisit(store, walk.visit()), on(2, remove, tag_id=11), is_approved=True)
+        for day in range(1, 9):
+            store.append(VisitNoted(walk.visit(), f"remark {day}"))
+        store.append(BlockRenamed(walk.block, "Upper"))
+    office.send(stick)
+
+    async def script(grower: Grower) -> None:
+        await grower.press("North", "s")
+        await grower.press("The drive STICK", "enter")
+        if not is_paired:
+            await grower.press("Sync question", "s")
+            await grower.press("Decide whether to trust", "enter")
+            await grower.press("Trust this office?", "y")
+        await grower.see("Safe to unplug, 10 changes")
+        await grower.press("Upper", "s")
+        dialog = await grower.see("The drive STICK")
+        assert "Upper, tag 11, May 21: fruitlet 2 removed" in dialog and "7 more" in dialog
+
+    async def run() -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await script(Grower(pilot))
+
+    with open_app(laptop.path, FIRST_DAY) as app:
+        asyncio.run(run())
+
+
+def test_corrections_refresh_an_open_walk(laptop: Laptop, stick: Path, office: Office) -> None:
+    trust_office(laptop.path, office.fingerprint)
+    office.send(stick)
+
+    async def script(driven: AppDriver) -> None:
+        driven.walk.refresh = refresh = Mock()
+        await driven.press("s", "enter")
+        await wait_for_end(driven)
+        refresh.assert_called_once()
+
+    use(laptop, script)

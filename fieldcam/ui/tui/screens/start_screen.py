@@ -99,7 +99,7 @@ class StartScreen(FullScreen):
         self._show_steps(())
         self._find_drives()
         self.set_interval(DRIVES_EVERY_S, self._find_drives)
-        self._reload()
+        self.reload()
 
     def on_resize(self, event: Resize) -> None:
         """Wrap the blocks' advice to the new width."""
@@ -135,7 +135,7 @@ class StartScreen(FullScreen):
         self.query_one("#steps", Table).fill("<<<", rows)
 
     @work(exclusive=True, group="seasons")
-    async def _reload(self) -> None:
+    async def reload(self) -> None:
         """Load what is due in each block and spreadsheet."""
         today = self._today()
         self._loaded.clear()
@@ -305,7 +305,7 @@ class StartScreen(FullScreen):
         names = [progress.name for progress in self._blocks]
         if request := await phone.ask_for_block(app, videos, self._data, names, today):
             await app.push_screen_wait(ImportScreen(request, today))
-            self._reload()
+            self.reload()
 
     def action_new_block(self) -> None:
         """Ask for a new block."""
@@ -330,6 +330,6 @@ class StartScreen(FullScreen):
             if sheet is not None:
                 save_spreadsheet(self._data, sheet)
                 await app.push_screen_wait(SpreadsheetScreen(self._data, sheet, today))
-                self._reload()
+                self.reload()
         except Exception as error:  # A bad file must not end the app.
             app.push_screen(NoticeDialog([str(as_fieldcam_error(error))]))

@@ -243,7 +243,7 @@ class SyncControl:
     def trust(self, fingerprint: str) -> None:
         """Trust an office that the last sync came across, unless another sync is running."""
         if self._result is not None:
-            accept = partial(accept_office, remote=self._result.remote, fingerprint=fingerprint)
+            accept = partial(accept_office, result=self._result, fingerprint=fingerprint)
             self._launch(accept, "Reading the office's receipt")
 
     def close(self) -> None:

@@ -3,12 +3,15 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fieldcam._util.text import format_count
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.ui.views.notices import Notice
 from fieldcam.workflows.syncing import Drive, SyncResult, format_sync_result, iter_remote_problems
 
 FAILED_LABEL = "Sync failed: press S"
 QUESTION_LABEL = "Sync question: press S"
+MAX_LISTED_CHANGES = 3
+"""More would not fit the dialog in a small terminal."""
 
 
 def format_count_label(unsynced: Unsynced) -> str:
@@ -24,6 +27,8 @@ def format_result_label(result: SyncResult, unsynced: Unsynced) -> str:
     if remote.shares_disk and not result.is_confirmed:
         return "Synced to this disk"
     label = "Safe to unplug" if remote.place and not remote.shares_disk else "Synced"
+    if changes := result.corrections.changes:
+        return f"{label}, {format_count(len(changes), 'change')}: press S"
     left = unsynced.photos or unsynced.records
     return f"{label}, {left:,} to sync" if left else label
 
@@ -31,8 +36,9 @@ def format_result_label(result: SyncResult, unsynced: Unsynced) -> str:
 def build_report(result: SyncResult) -> Notice:
     """Return a sync's result. Unknown offices are left out, because the app asks about them."""
     remote = replace(result.remote, unknown_offices=())
-    lines = format_sync_result(replace(result, remote=remote))
-    return Notice("\n".join(lines), bad=any(iter_remote_problems(remote)))
+    lines = format_sync_result(replace(result, remote=remote), MAX_LISTED_CHANGES)
+    has_problem = any((*result.corrections.problems, *iter_remote_problems(remote)))
+    return Notice("\n".join(lines), bad=has_problem)
 
 
 def format_remote_question(drives: Sequence[Drive], has_remotes: bool) -> str:
