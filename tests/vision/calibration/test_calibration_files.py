@@ -1,5 +1,6 @@
 """Every calibration format is read, and impossible parameters are rejected."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import astuple
 from pathlib import Path
@@ -199,7 +200,7 @@ def test_opencv_folder_needs_an_explicit_image_size(tmp_path: Path) -> None:
         load_stereo_rig(tmp_path)
 
 
-@pytest.mark.parametrize("version", ["%YAML:1.0", "%YAML 1.0"])
+@pytest.mark.parametrize("version", ["%YAML:1.0", "%YAML 1.0", "# Row 4\n%YAML:1.0"])
 @pytest.mark.parametrize(
     "names",
     ["M1 D1 M2 D2", "K1 D1 K2 D2", "cameraMatrix1 distCoeffs1 cameraMatrix2 distCoeffs2"],
@@ -210,7 +211,7 @@ def test_missing_rectification_is_computed(tmp_path: Path, names: str, version: 
     pose = {name: extrinsics[name] for name in ("R", "T")}
     size = {"image_width": 1440, "image_height": 1080}
     path = write_opencv(tmp_path / "stereo.yml", {**renamed, **pose, **size})
-    path.write_text(path.read_text().replace("%YAML:1.0", version))
+    path.write_text(re.sub(r"%YAML.*", version, path.read_text()))
     rig = load_stereo_rig(path)
     assert rig.rectified.baseline_mm == pytest.approx(60.0, abs=0.01)
     assert rig.rectified.focal_px > 1500

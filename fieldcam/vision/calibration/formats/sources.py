@@ -283,8 +283,7 @@ def _parse_file(path: Path, content: bytes, size_px: tuple[int, int] | None = No
         return {WHOLE: convert_factory(parse_zed(path, text), size_px)}
     if is_ost(text):
         return _key_by_side(path, parse_ost(text))
-    if text.startswith("%YAML"):  # OpenCV's `%YAML:1.0` is not valid YAML.
-        text = text.partition("\n")[2]
+    text = re.sub(r"(?m)^%YAML[^\r\n]*", "", text)  # OpenCV's `%YAML:1.0` is not valid YAML.
     try:
         mappings = parse_yaml_mappings(text)
     except YamlError as error:
