@@ -102,10 +102,10 @@ class Pipeline:
                 pipeline.networks[name] = network
         return pipeline
 
-    @property
-    def providers(self) -> dict[str, str]:
-        """The execution provider that each network runs on now."""
-        return {name: network.provider for name, network in self.networks.items()}
+    def get_providers(self, has_raft: bool = True) -> dict[str, str]:
+        """Return the execution provider of each network, without RAFT-Stereo if it did not run."""
+        networks = self.networks.items()
+        return {name: each.provider for name, each in networks if has_raft or name != "stereo"}
 
     def analyze(
         self,
@@ -237,7 +237,7 @@ class Pipeline:
             models=self.models,
             software_version=__version__,
             processor=detect_cpu_class(),
-            providers=self.providers,
+            providers=self.get_providers(has_raft=settings.stereo is Matcher.RAFT),
         )
 
 

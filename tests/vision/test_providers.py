@@ -14,6 +14,7 @@ from support.factories.results import made_fruitlet
 
 from fieldcam._util.subprocesses import SubprocessExitedError
 from fieldcam.errors import InputError, ModelError
+from fieldcam.types import Matcher, Settings
 from fieldcam.types.serialization import dump_json, parse_result
 from fieldcam.ui.cli import main
 from fieldcam.vision import onnx_session, provider_selection, stereo
@@ -227,10 +228,17 @@ def test_only_networks_that_agree_use_the_provider(gpu: FakeGpu) -> None:
 
 
 @pytest.mark.integration
+def test_network_that_did_not_run_has_no_provider() -> None:
+    settings = Settings(stereo=Matcher.SGBM)
+    result = load_pipeline(find_models()).analyze(load_sample_pair(), SAMPLE_CAMERA, None, settings)
+    assert result.providers == {"backbone": CPU, "segmentation": CPU}
+
+
+@pytest.mark.integration
 def test_provider_that_is_right_only_the_first_time_is_not_used(gpu: FakeGpu) -> None:
     gpu.is_stale = True
     pipeline = load_pipeline(find_models(), warn=lambda warning: None)
-    assert set(pipeline.providers.values()) == {CPU}
+    assert set(pipeline.get_providers().values()) == {CPU}
 
 
 @pytest.mark.integration

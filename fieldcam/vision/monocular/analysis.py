@@ -124,7 +124,7 @@ def analyze_pass(
         pipeline.models,
         __version__,
         detect_cpu_class(),
-        pipeline.providers,
+        pipeline.get_providers(has_raft=False),
     )
     return _mark_clusters(stages, views, images, result)
 
