@@ -10,9 +10,8 @@ The first row that applies decides:
 4. The 90% confidence interval of the crop load is above the target: thin again, or thin by hand
    if thinners no longer work. Another spray is advised only once the user has stated the last.
 5. The interval is below the target: do not thin.
-6. The interval contains the target, and its half-width is at most 25% of the target: on target,
-   unless the estimate itself is 20% above the target.
-7. Otherwise, the interval is too wide: no recommendation.
+6. The interval contains the target, and ends below 1.25 times the target: on target.
+7. Otherwise, it is too close to call: no recommendation.
 
 Stored blocks and caliper tables both use `recommend`. It returns codes and numbers;
 `fieldcam.report.growth_text` puts them into words.
@@ -41,12 +40,10 @@ WARM_START_DAYS, WARM_END_DAYS = 3, 7
 """In warm weather, visits this long after a spray are enough. This is the paper's protocol."""
 WARM_MM_PER_DAY = 0.7
 VISIT_SLACK_DAYS = 2
-MAX_HALF_WIDTH = 0.25
-"""The widest interval that can be called on target, as a fraction of the target."""
-FAR_OVER_RATIO = 1.2
-"""A crop load of this many times the target needs thinning, so it is never called on target."""
+HEAVY_RATIO = 1.25
+"""A crop load of this many times the target needs thinning, so "on target" must rule it out."""
 CLEARANCE = 0.05
-"""An interval should clear the target by this fraction of the excess, and not only touch it."""
+"""A larger sample's interval should clear a limit by this fraction, and not only touch it."""
 THINNING_LIMIT_MM = 15.0
 """Thinners other than ethephon have little effect on fruitlets above 15 to 20 mm."""
 SLOWEST_AHEAD_MM_PER_DAY = 0.5
@@ -184,8 +181,8 @@ def recommend(
         return other or best
 
     def is_decisive(other: Recommendation) -> bool:
-        # An interval that is too wide to call for a spray does not speak against one.
-        may_need_spray = has_advice and not is_spray and _is_far_over(other.evidence.crop)
+        # An interval that is too close to call does not speak against a spray.
+        may_need_spray = has_advice and not is_spray and _may_be_heavy(other.evidence.crop)
         return other is incomputable or other.is_heavy != is_spray or may_need_spray
 
     def compute_shift(answer: Assumption) -> float:
@@ -248,23 +245,28 @@ def _compare_with_target(crop: CropForecast) -> RecommendationCode:
         return RecommendationCode.THIN_AGAIN
     if high < crop.plan.target_fruit:
         return RecommendationCode.DO_NOT_THIN
-    is_narrow = _compute_excess_width(crop) <= 1
-    return RecommendationCode.ON_TARGET if is_narrow else RecommendationCode.NONE
+    return RecommendationCode.NONE if _may_be_heavy(crop) else RecommendationCode.ON_TARGET
 
 
-def _is_far_over(crop: CropForecast | None) -> bool:
-    if crop is None or not crop.plan.target_fruit:
+def _may_be_heavy(crop: CropForecast | None) -> bool:
+    """Return whether a crop load's interval reaches `HEAVY_RATIO` times the target."""
+    if crop is None or crop.interval90_fruit is None or not crop.plan.target_fruit:
         return False
-    return crop.fruit >= FAR_OVER_RATIO * crop.plan.target_fruit
+    return crop.interval90_fruit[1] >= HEAVY_RATIO * crop.plan.target_fruit
 
 
-def _compute_excess_width(crop: CropForecast) -> float:
-    """Return the width of an interval around the target, relative to the widest that decides."""
+def _compute_deciding_width(crop: CropForecast) -> float:
+    """Return the fraction of its width at which an interval that is too close to call decides.
+
+    It must either clear the target, or stay under `HEAVY_RATIO` times the target.
+    """
     assert crop.interval90_fruit and crop.plan.target_fruit
     low, high = crop.interval90_fruit
-    if _is_far_over(crop):
-        return (crop.fruit - low) / ((1 - CLEARANCE) * (crop.fruit - crop.plan.target_fruit))
-    return (high - low) / 2 / (MAX_HALF_WIDTH * crop.plan.target_fruit)
+    excess = crop.fruit - crop.plan.target_fruit
+    headroom = HEAVY_RATIO * crop.plan.target_fruit - crop.fruit
+    to_thin = excess / (crop.fruit - low) if excess > 0 else 0.0
+    to_leave = headroom / (high - crop.fruit) if headroom > 0 else 0.0
+    return (1 - CLEARANCE) * max(to_thin, to_leave)
 
 
 def _explain_width(evidence: CropEvidence, crop: CropForecast) -> ForecastWarning:
@@ -273,7 +275,7 @@ def _explain_width(evidence: CropEvidence, crop: CropForecast) -> ForecastWarnin
         if _compare_with_target(evidence.listed_crop) is not RecommendationCode.NONE:
             return ForecastWarning(WarningCode.TOO_FEW_COUNTS, value=evidence.counts_due)
         crop = evidence.listed_crop  # A larger sample does nothing about the camera's errors.
-    more = enlarge_sample(evidence.sample, _compute_excess_width(crop) ** -2)
+    more = enlarge_sample(evidence.sample, _compute_deciding_width(crop) ** 2)
     has_time = evidence.can_spray_in(MIN_DAYS) and more.clusters <= MAX_MORE_CLUSTERS
     code = WarningCode.WIDE_INTERVAL if has_time else WarningCode.WIDE_INTERVAL_TOO_LATE
     return ForecastWarning(code, (more,), more.clusters, evidence.sample.clusters + more.clusters)

@@ -12,6 +12,7 @@ from fieldcam._util.text import format_count, format_day
 from fieldcam.formats.spreadsheets.typos import format_typo
 from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, FlaggedSize, GrowthFlag
+from fieldcam.growth.recommendation import HEAVY_RATIO
 from fieldcam.growth.sample_size import CLUSTERS_PER_TREE, Enlargement
 from fieldcam.growth.typos import Typo
 from fieldcam.growth.warnings import ForecastWarning
@@ -20,7 +21,10 @@ from fieldcam.growth.warnings import WarningCode as Code
 MAX_LISTED = 6
 """A summary cuts off a longer list of tags or dates."""
 _FIX_DATE = "Correct the date."
-_TOO_WIDE = "The confidence interval is too wide to decide; you need about {items}."
+_TOO_WIDE = (
+    f"Too close to call: the crop may be on target, or {HEAVY_RATIO - 1:.0%} above it."
+    " To settle it, you need about {items}."
+)
 _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.UNREAD: (
         "The figures are provisional, because part of the file was not understood.",

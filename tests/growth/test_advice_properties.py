@@ -112,7 +112,7 @@ def test_printed_figures_imply_the_printed_advice(
     implied = "hand_thin" if low > target else "do_not_thin" if high < target else "on_target"
     if forecast.recommendation.code != "none":
         assert forecast.recommendation.code.replace("thin_again", "hand_thin") == implied
-        assert implied != "on_target" or high - low <= target / 2
+        assert implied != "on_target" or high < 1.25 * target
 
 
 @pytest.mark.parametrize("source", SOURCES)

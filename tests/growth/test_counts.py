@@ -142,7 +142,8 @@ def test_counts_show_a_camera_that_is_worse_than_any_allowed_for() -> None:
     [
         (80, "thin_again", "thin_again"),
         (115, "too_few_counts", "thin_again"),
-        (121, "on_target", "on_target"),
+        (121, "too_few_counts", "on_target"),
+        (150, "on_target", "do_not_thin"),
         (200, "do_not_thin", "do_not_thin"),
     ],
 )

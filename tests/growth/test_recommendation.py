@@ -35,6 +35,7 @@ from fieldcam.growth.sample_size import Enlargement, SampleSize
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
 from fieldcam.report.growth_text import HEADLINES
+from fieldcam.report.growth_warnings import format_warning
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import FruitletRecord, Setting, SizeSource, SprayRecord
 
@@ -98,7 +99,10 @@ def advise(
     [
         (101, 300, THIN),
         (10, 99, DO_NOT_THIN),
-        (94, 144, ON_TARGET),
+        (100, 124, ON_TARGET),
+        (40, 124, ON_TARGET),
+        (94, 125, Code.WIDE_INTERVAL),
+        (94, 144, Code.WIDE_INTERVAL),
         (96, 146, Code.WIDE_INTERVAL),
         (100, 150, Code.WIDE_INTERVAL),
         (50, 100, ON_TARGET),
@@ -117,9 +121,18 @@ def test_confidence_interval_determines_the_recommendation(
 def test_wide_interval_reports_clusters_needed_and_time_left() -> None:
     wide = make_evidence(50, 150)
     assert decide(wide).obstacle == ForecastWarning(
-        Code.WIDE_INTERVAL, (Enlargement(210, 0),), 210, 280
+        Code.WIDE_INTERVAL, (Enlargement(245, 0),), 245, 315
     )
     assert get_outcome(decide(replace(wide, today=on(7)))) is Code.WIDE_INTERVAL_TOO_LATE
+
+
+@pytest.mark.parametrize(("low", "high"), [(70, 126), (80, 140), (96, 130), (100, 150), (90, 200)])
+def test_the_clusters_that_are_asked_for_settle_a_close_call(low: int, high: int) -> None:
+    obstacle = decide(make_evidence(low, high)).obstacle
+    assert format_warning(obstacle).startswith("Too close to call")
+    fruit = (low + high) / 2
+    margin = (high - fruit) * (70 / obstacle.limit) ** 0.5
+    assert decide(make_evidence(fruit - margin, fruit + margin)).code in (ON_TARGET, THIN)
 
 
 def test_earlier_rows_of_the_table_take_precedence() -> None:
@@ -200,6 +213,7 @@ def test_an_unknown_spray_does_not_hide_a_reading_that_calls_for_one() -> None:
         (150, (-10, -45), Question.UNSEEN),
         (150, (-30, -25), Question.BLANK),
         (100, (-50, 5), ON_TARGET),
+        (100, (-50, 15), Question.UNSEEN),
         (100, (40, -50), Question.BLANK),
         (50, (35, 30), Question.BLANK),
     ],
@@ -278,7 +292,7 @@ def test_unseen_fruitlets_withhold_advice_until_the_question_is_answered() -> No
         name: advise(fruitlets, CropPlan(100, 115), CALIPERS, each)
         for name, each in Question.UNSEEN.answers.items()
     }
-    assert answered == {"weak": ON_TARGET, "average": THIN, "fallen": DO_NOT_THIN}
+    assert answered == {"weak": Code.WIDE_INTERVAL, "average": THIN, "fallen": DO_NOT_THIN}
 
 
 def make_two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
@@ -444,9 +458,9 @@ def test_the_intervals_allow_that_empty_scans_are_bare(target: int, outcome: Out
     )
 
 
-@pytest.mark.parametrize(("empty", "outcome"), [(2, ON_TARGET), (27, Question.EMPTY_SCANS)])
-def test_a_crop_is_on_target_only_if_few_clusters_may_be_bare(empty: int, outcome: Outcome) -> None:
-    assert get_outcome(report_with_empty_scans(empty, 100).recommendation) is outcome
+@pytest.mark.parametrize("empty", [2, 27])
+def test_clusters_that_may_be_bare_do_not_withhold_advice_against_a_spray(empty: int) -> None:
+    assert get_outcome(report_with_empty_scans(empty, 100).recommendation) is ON_TARGET
 
 
 @pytest.mark.parametrize(

@@ -93,7 +93,7 @@ def test_colors_of_blank_cells_and_a_field_book_attribute_are_asked_about() -> N
     assert advise(SAMPLES / "colored-cells.xlsx", 110)[0] == "unread"
     path = SAMPLES / "field-book-attribute.csv"
     assert advise(path)[0] == "unread"
-    assert advise(path, block="Honeycrisp") == (TOO_WIDE, 58)
+    assert advise(path, block="Honeycrisp") == ("on_target", 58)
 
 
 def test_content_that_changes_only_the_figures_gets_a_warning() -> None:

@@ -29,9 +29,11 @@ def growth(capsys: Capture, table: str | Path, *options: str) -> Any:
 
 
 def test_one_cell_does_not_reverse_the_advice(capsys: Capture) -> None:
-    for table in ("blanks.csv", "blanks_and_one_dropped.csv"):
-        found = growth(capsys, table, *PLAN)
-        assert found["recommendation"]["code"] == found["crop"]["verdict"] == "on_target"
+    found = growth(capsys, "blanks.csv", *PLAN)
+    assert found["recommendation"]["code"] == found["crop"]["verdict"] == "on_target"
+    mixed = growth(capsys, "blanks_and_one_dropped.csv", *PLAN)
+    assert mixed["crop"] == found["crop"] | {"verdict": None}
+    assert mixed["recommendation"]["question"] == "blank"
 
 
 def test_blanks_that_may_hide_a_heavy_crop_raise_a_question(capsys: Capture) -> None:
@@ -44,7 +46,7 @@ def test_blanks_that_may_hide_a_heavy_crop_raise_a_question(capsys: Capture) -> 
 
 
 @pytest.mark.parametrize(
-    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "on_target")]
+    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "none")]
 )
 def test_blank_option_resolves_the_ambiguity(
     capsys: Capture, blank: str, fruit: int, code: str
