@@ -62,9 +62,14 @@ class Forecast:
         return self.details.prediction.set_pct
 
     @property
-    def fruit_per_tree(self) -> float | None:
+    def expected_fruit_per_tree(self) -> float | None:
         """The predicted crop load; None without a bloom count, or if the set is unknown."""
         return self.details.prediction.fruit_per_tree
+
+    @property
+    def fruit_per_tree(self) -> float | None:
+        """The same by the published model, without the correction for caliper errors."""
+        return self.details.prediction.published_fruit_per_tree
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam forecast --json` prints."""
@@ -92,7 +97,8 @@ class Forecast:
     def __repr__(self) -> str:
         from fieldcam.report.growth_text import format_percent
 
-        fruit = "" if self.fruit_per_tree is None else f", {self.fruit_per_tree:.0f} fruit/tree"
+        expected = self.expected_fruit_per_tree
+        fruit = "" if expected is None else f", {expected:.0f} fruit/tree"
         if self.details.is_provisional:
             fruit += ", provisional"
         return f"<Forecast {self.recommendation.code}, set {format_percent(self.set_pct)}{fruit}>"
@@ -128,8 +134,9 @@ class Comparison:
         """Return one dict per group for a data frame, with None for unknown values.
 
         The keys are `block`, `treatment`, `trees`, `set_pct`, `set_low_pct`, `set_high_pct`,
-        `difference_pct`, `difference_low_pct`, `difference_high_pct`, `fruit_per_tree`,
-        `recommendation` and `problem`. The limits are those of 90% confidence intervals.
+        `difference_pct`, `difference_low_pct`, `difference_high_pct`, `expected_fruit_per_tree`,
+        `fruit_per_tree`, `recommendation` and `problem`. The limits are those of 90% confidence
+        intervals.
         """
         from fieldcam.report.documents.growth import group_record
 

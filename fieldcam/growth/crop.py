@@ -115,11 +115,16 @@ class CropForecast:
 
     plan: CropPlan
     fruit: float
-    interval90_fruit: Interval | None
+    """The best estimate, which the grower reads."""
+    published_fruit: float
+    """The published model's figure, with its bias, for comparison with the spreadsheets."""
+    interval90_fruit: Interval | None = None
     """The 90% confidence interval; None if the forecast rests on one cluster."""
 
-    @classmethod
-    def round_outward(cls, plan: CropPlan, fruit: float, interval: Interval) -> Self:
-        """Round the interval to whole fruit, so that the printed figures decide the advice."""
-        low, high = (round(limit, 6) for limit in interval)
-        return cls(plan, fruit, (math.floor(low), math.ceil(high)))
+    def with_interval(self, interval: Interval) -> Self:
+        """Return this forecast with an interval that is widened to contain both figures.
+
+        Its limits are whole fruit, so that the printed figures decide the advice.
+        """
+        values = [round(value, 6) for value in (*interval, self.fruit, self.published_fruit)]
+        return replace(self, interval90_fruit=(math.floor(min(values)), math.ceil(max(values))))

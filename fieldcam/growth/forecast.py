@@ -3,9 +3,10 @@
 As in Greene et al. 2013 and the paper's "Growth Rate Tracking", a fruitlet persists if it grows
 faster than half the mean rate of the block's 20 fastest fruitlets. A fruitlet without a growth rate
 persists as often as others of its size. Of a camera's lists, only the rows that the later visit saw
-on the tree count (`fieldcam.growth.tally`). The same rule gives the estimate from the measured
-rates and, applied to each bootstrap resample, its confidence interval. That is then widened for the
-variation between trees (`tree_variation`) and for the errors of a camera's lists (`counts`).
+on the tree count (`fieldcam.growth.tally`). The same rule gives the published figures from the
+measured rates, the best estimate of the crop load from the imputed true rates and, applied to each
+bootstrap resample, the confidence intervals. Those are then widened for the variation between trees
+(`tree_variation`) and for the errors of a camera's lists (`counts`).
 """
 
 import math
@@ -30,6 +31,7 @@ from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
 from fieldcam.growth.rates import (
     MAX_MM_PER_DAY,
+    REFERENCE_COUNT,
     FlaggedSize,
     Growth,
     GrowthFlag,
@@ -63,9 +65,11 @@ from fieldcam.types import BlockRecord, Floats, FruitletRecord
 SIZE_ORDER_FACTORS = (1.0, 1.3)
 """The range of the true crop load, relative to the forecast from fruitlets matched by size order.
 
-A growing fruitlet that takes the rank of a larger one seems slow. The factor was 1.1 and 1.3 in two
-simulations, in which size predicted a fruitlet's fate well and poorly.
+A growing fruitlet that takes the rank of a larger one seems slow. The factor was 1.04, 1.1 and 1.3
+in three simulations, and is higher the worse that size predicts a fruitlet's fate.
 """
+USUAL_SIZE_ORDER_FACTOR = 1.1
+"""The median of those simulations."""
 
 
 class FruitletState(StrEnum):
@@ -234,10 +238,14 @@ class Forecast:
             fruitlets = self.by_tag[tag_id]
             persisting += [fruitlet.persistence for fruitlet in fruitlets if fruitlet.persistence]
             initial.append(self.cluster_weights[tag_id] * len(fruitlets))
-        factor = 1.0
+        return self._count_factor * math.fsum(persisting), math.fsum(initial)
+
+    @property
+    def _count_factor(self) -> float:
+        """The persisting fruitlets on the tree for each listed one."""
         if self.count_check and self._difference.chosen is Assumption.DIFFERENCE_AVERAGE:
-            factor += self.count_check.unrepaired / max(self._sample.listed, 1)
-        return factor * math.fsum(persisting), math.fsum(initial)
+            return 1 + self.count_check.unrepaired / max(self._sample.listed, 1)
+        return 1.0
 
     @cached_property
     def persisting(self) -> float | None:
@@ -376,7 +384,7 @@ class Forecast:
 
     @property
     def fruit_per_tree(self) -> float | None:
-        """The crop load, or None without a bloom count or a predicted set.
+        """The published model's crop load, or None without a bloom count or a predicted set.
 
         It is the bloom count times the persisting fruitlets per cluster, which needs no assumption
         about fruitlets per cluster. Clusters without fruit count.
@@ -386,8 +394,22 @@ class Forecast:
         return self.plan.bloom_clusters * self.persisting / self.clusters
 
     @cached_property
+    def correction(self) -> float:
+        """The factor that removes the bias of caliper errors and size order from a crop load."""
+        if not self.persisting:
+            return 1.0
+        persisting = self.persisting
+        # A camera's reference is corrected already, and with few rates no fastest are selected.
+        if self.tally is None and len(self.growth) >= REFERENCE_COUNT:
+            persisting = self._count_factor * self._sample.count_truly_persisting(*self._rules)
+        if not self.block.table.is_numbered:
+            on_tree = self.counts.initial - self.counts.fallen
+            persisting = min(USUAL_SIZE_ORDER_FACTOR * persisting, on_tree)
+        return round(persisting, 9) / self.persisting
+
+    @cached_property
     def crop(self) -> CropForecast | None:
-        """`fruit_per_tree` with the interval to show, which covers open counts and empty scans."""
+        """The crop load with the interval to show, which covers open counts and empty scans."""
         crop = self._forecast_crop(self._difference.plausible)
         if_bare = None if self._if_bare is None else self._if_bare.crop
         if crop is None or crop.interval90_fruit is None or if_bare is None:
@@ -409,14 +431,14 @@ class Forecast:
         return self._forecast_crop([])
 
     def _forecast_crop(self, answers: Iterable[Assumption]) -> CropForecast | None:
-        if self.plan is None or (fruit := self.fruit_per_tree) is None:
+        if self.plan is None or (published := self.fruit_per_tree) is None:
             return None
+        crop = CropForecast(self.plan, self.correction * published, published)
         if not self.has_interval:
-            return CropForecast(self.plan, fruit, None)
+            return crop
         full = self.plan.bloom_clusters * self.initial / self.clusters
         resampled = self.plan.bloom_clusters * self._resampled[1]
-        interval = self._compute_interval(resampled, fruit, full, answers)
-        return CropForecast.round_outward(self.plan, fruit, interval)
+        return crop.with_interval(self._compute_interval(resampled, crop.fruit, full, answers))
 
 
 def compute_forecast(

@@ -135,6 +135,22 @@ class Sample:
         probabilities[:, self.missed_visits > 0] *= unseen
         return probabilities
 
+    def count_truly_persisting(self, rule: Assumption, unseen: Assumption) -> float:
+        """Return how many of the baseline's fruitlets would persist if all sizes were exact.
+
+        Measurement error inflates the fastest rates and with them the cutoff, most of all when
+        growth is slow. This is the median of the model's counts on the imputed true rates.
+        """
+        references, _ = compute_reference_rates(
+            self.true_rates, self.reference_weight * self.in_reference[None], rule
+        )
+        probabilities = self.estimate_persistence(
+            self.true_rates > compute_cutoffs(references)[:, None],
+            np.ones((bootstrap.IMPUTATIONS, len(self.fruitlets))),
+            np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
+        )
+        return float(np.median(probabilities @ self.cluster_weights[self.cluster]))
+
     def resample(self, rule: Assumption, unseen: Assumption) -> tuple[Floats, Floats]:
         """Return (R,) bootstrap values of the fruit set (%) and of the fruit per cluster."""
         rng = np.random.default_rng(bootstrap.SEED + 1)

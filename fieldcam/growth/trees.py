@@ -61,9 +61,9 @@ def compute_tree_forecasts(
             low, high = _compute_interval(persisting, counts)
             if (plan := plans.get(label)) is not None:
                 scale = plan.bloom_clusters / sum(weights)
-                crop = CropForecast.round_outward(
-                    plan, scale * persisting, (scale * low, scale * high)
-                )
+                published = scale * persisting
+                crop = CropForecast(plan, forecast.correction * published, published)
+                crop = crop.with_interval((scale * low, scale * high))
             if initial:
                 set_pct = min(100 * persisting / initial, 100.0)
                 scale = 100 / initial

@@ -245,6 +245,8 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
             f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm/day; the cutoff is"
             f" {reference.cutoff_mm_per_day:.2f} mm/day"
         )
+    if report.crop is not None and report.forecast.correction != 1:
+        yield f"The published model gives {report.crop.published_fruit:.0f} fruit/tree"
     if report.crop is not None and (area_cm2 := report.crop.plan.trunk_cm2) is not None:
         yield f"{report.crop.fruit / area_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
 
@@ -463,6 +465,11 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
         "The confidence interval is for the whole block. It includes measurement error and"
         " the sampling error from the choice of trees and clusters."
     )
+    if forecast.correction != 1:
+        yield (
+            "The crop load is corrected for the errors of measuring and matching fruitlets. The"
+            " fruit set is not, so that it agrees with the model's spreadsheets."
+        )
     if forecast.tally is not None:
         yield (
             "Only the fruitlets that the camera listed on the later visit count as on the tree."

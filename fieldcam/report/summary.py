@@ -96,6 +96,8 @@ class Prediction:
     set_pct: float | None
     interval90_pct: Interval | None
     fruit_per_tree: float | None
+    """The best estimate, which every screen and report shows."""
+    published_fruit_per_tree: float | None
     interval90_fruit: Interval | None
 
 
@@ -358,6 +360,7 @@ def _summarize_prediction(forecast: Forecast) -> Prediction:
         forecast.end,
         forecast.set_pct,
         forecast.interval90_pct,
+        None if forecast.crop is None else forecast.crop.fruit,
         forecast.fruit_per_tree,
         None if forecast.crop is None else forecast.crop.interval90_fruit,
     )
@@ -414,9 +417,8 @@ def _summarize_assumptions(recommendation: Recommendation) -> Iterator[Assumptio
 
 def _summarize_visits(report: GrowthReport) -> Iterator[VisitSummary]:
     block = report.forecast.block
-    crops = {
-        forecast.end.first: forecast.fruit_per_tree for forecast in (*report.trend, report.forecast)
-    }
+    forecasts = *report.trend, report.forecast
+    crops = {forecast.end.first: forecast.crop.fruit for forecast in forecasts if forecast.crop}
     for visit in group_visits(block):
         seen = filter(None, map(visit.sighting, block.fruitlets))
         sizes_mm = [

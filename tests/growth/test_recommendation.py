@@ -48,7 +48,8 @@ Outcome = RecommendationCode | Code | Question
 def make_evidence(low: float, high: float) -> CropEvidence:
     """Return reliable evidence from days 0 and 4 for a block with a target of 100 fruit/tree."""
     plan = CropPlan(70, 100)
-    crop = CropForecast(plan, (low + high) / 2, (low, high))
+    fruit = (low + high) / 2
+    crop = CropForecast(plan, fruit, fruit, (low, high))
     window = ThinningWindow(10.0, on(9))
     return CropEvidence(plan, crop, 30.0, SampleSize(70, 5), (on(0), on(4)), 0.8, window, sprays=())
 

@@ -5,6 +5,7 @@ from dataclasses import asdict, fields
 from fieldcam.formats.output import Json, round_optional
 from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.growth.bootstrap import Interval
+from fieldcam.growth.crop import CropForecast
 from fieldcam.growth.forecast import FruitletForecast
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
@@ -34,7 +35,7 @@ def tree_properties(tree: TreeForecast) -> Json:
         "set_pct": round_optional(tree.set_pct, 1),
         "mean_diameter_mm": round_optional(sum(sizes) / len(sizes), 2) if sizes else None,
         "sized": len(sizes),
-        "fruit_per_tree": None if crop is None else round_optional(crop.fruit, 1),
+        "fruit_per_tree": None if crop is None else round_optional(crop.published_fruit, 1),
         "fruit_per_tree_low": round_optional(low, 1),
         "fruit_per_tree_high": round_optional(high, 1),
         "target_fruit_per_tree": None
@@ -106,7 +107,8 @@ def group_record(row: GroupSummary) -> Json:
         record[f"{name}_pct"] = estimate and estimate.set_pct
         record |= {f"{name}_low_pct": low, f"{name}_high_pct": high}
     return record | {
-        "fruit_per_tree": prediction and prediction.fruit_per_tree,
+        "expected_fruit_per_tree": prediction and prediction.fruit_per_tree,
+        "fruit_per_tree": prediction and prediction.published_fruit_per_tree,
         "recommendation": row.summary and row.summary.advice.code.value,
         "problem": row.problem or None,
     }
@@ -122,7 +124,7 @@ def tree_record(group: Group, tree: TreeForecast) -> Json:
         "clusters": tree.clusters,
         "initial": tree.counts.initial,
         "set_pct": round_optional(tree.set_pct, 3),
-        "fruit_per_tree": tree.crop and round(tree.crop.fruit, 3),
+        "fruit_per_tree": tree.crop and round(tree.crop.published_fruit, 3),
     }
 
 
@@ -183,10 +185,17 @@ def _assumption(assumption: AssumptionSummary) -> Json:
                 "answer": answer.answer,
                 "code": other.code,
                 "set_pct_of_initial": other.evidence.set_pct,
-                "fruit_per_tree": other.evidence.crop and other.evidence.crop.fruit,
+                **_crop_loads(other.evidence.crop),
             }
             for answer, other in assumption.alternatives.items()
         ],
+    }
+
+
+def _crop_loads(crop: CropForecast | None) -> Json:
+    return {
+        "expected_fruit_per_tree": crop and crop.fruit,
+        "fruit_per_tree": crop and crop.published_fruit,
     }
 
 
@@ -198,7 +207,8 @@ def _crop(summary: ForecastSummary) -> Json | None:
     return {
         "bloom_clusters_per_tree": plan.bloom_clusters,
         "target_fruit_per_tree": plan.target_fruit,
-        "fruit_per_tree": summary.prediction.fruit_per_tree,
+        "expected_fruit_per_tree": summary.prediction.fruit_per_tree,
+        "fruit_per_tree": summary.prediction.published_fruit_per_tree,
         "interval90_fruit_per_tree": _interval(summary.prediction.interval90_fruit),
         "verdict": summary.advice.verdict,
         "trunk_cm2": plan.trunk_cm2,
