@@ -84,7 +84,8 @@ def list_plausible_rules(rates: Floats) -> list[Assumption]:
     """Return the plausible answers to `Question.REFERENCE`, best first, for (N,) rates in mm/day.
 
     If the published reference is right, a group of fruitlets lies well above its cutoff. If that
-    cutoff is among stalled fruitlets, their number only falls from there on.
+    cutoff is among stalled fruitlets, their number only falls from there on. In doubt, only the
+    growing fruitlets count, because the published model can be twenty times too high.
     """
     top20 = Assumption.REFERENCE_TOP20
     growing = Assumption.REFERENCE_GROWING
@@ -96,4 +97,4 @@ def list_plausible_rules(rates: Floats) -> list[Assumption]:
     if fastest[0] < GROUP_FRACTION * fastest[-LEADERS:].mean():
         return [growing, top20] if above > near else [growing]
     is_in_doubt = fastest.mean() < SLOW_MM_PER_DAY and above < GROUP_CONTRAST * near
-    return [top20, growing] if is_in_doubt else [top20]
+    return [growing, top20] if is_in_doubt else [top20]

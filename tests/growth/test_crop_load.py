@@ -75,3 +75,23 @@ def test_size_order_raises_the_crop_load_up_to_the_fruit_on_the_tree(
     forecast = fieldcam.read_calipers(path).forecast(bloom_clusters=100)
     assert forecast.fruit_per_tree == 100
     assert forecast.expected_fruit_per_tree == pytest.approx(expected)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("seed", [9_300_042, *range(9_300_000, 9_300_010, 2)])
+def test_an_overthinned_block_gets_a_crop_load_that_holds_or_none(
+    seed: int, tmp_path: Path
+) -> None:
+    block = simulate_block(Problem.OVERTHINNED, SizeSource.CALIPERS, seed, tmp_path)
+    crop = compute_forecast(block.observed, plan=PLAN).crop
+    assert crop is None or crop.interval90_fruit[0] <= 2 * block.true_fruit_per_tree
+
+
+@pytest.mark.integration
+def test_a_block_that_may_be_overthinned_is_not_sent_for_more_clusters(tmp_path: Path) -> None:
+    forecast = forecast_table(Problem.OVERTHINNED, 9_300_042, tmp_path)
+    assert "nearly all fruit will drop" in forecast.recommendation.reason
+    if_cold = forecast_table(
+        Problem.OVERTHINNED, 9_300_042, tmp_path, answers={"reference": "top20"}
+    )
+    assert (forecast.fruit_per_tree, round(if_cold.fruit_per_tree)) == (None, 110)

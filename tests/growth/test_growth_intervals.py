@@ -140,7 +140,8 @@ def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.Monkey
 
     def interval_width(noise: SizingNoise) -> float:
         monkeypatch.setitem(NOISE, SizeSource.CAMERA, noise)
-        interval = compute_forecast(block, day_date(0), day_date(4)).interval90_pct
+        top20 = NO_ASSUMPTIONS.with_answers(Assumption.REFERENCE_TOP20)  # These form no group.
+        interval = compute_forecast(block, assumptions=top20).interval90_pct
         assert interval is not None
         return interval[1] - interval[0]
 

@@ -273,7 +273,8 @@ def test_headline_is_hand_thin_once_the_window_has_closed(
         ),
         (make_clusters(40, days=2), Code.SHORT_INTERVAL),
         (make_clusters(40, start_mm=4.5), Code.SMALL_FRUITLETS),
-        (make_clusters(40, rate=0.1), Code.IMPLAUSIBLE_REFERENCE),
+        (make_clusters(40, rate=0.1), Code.UNKNOWN_REFERENCE),
+        (make_clusters(40, rate=0.1, days=30), Code.IMPLAUSIBLE_REFERENCE),
         (make_clusters(40, rate=2.0), Code.IMPLAUSIBLE_REFERENCE),
     ],
 )
