@@ -120,10 +120,10 @@ def compute_growth_report(
 
     @cache
     def estimate(answers: Assumptions) -> Forecast:
-        return _forecast_with_odd_clusters(block, between, plan, answers)
+        return forecast_with_odd_clusters(block, between, plan, answers)
 
     def collect_evidence(answers: Assumptions) -> CropEvidence:
-        evidence = _collect_evidence(estimate(answers), today)
+        evidence = summarize_evidence(estimate(answers), today)
         records = answers.choose([Assumption.RECORDS_WAIT], len(record_faults))
         faults = record_faults if records.chosen is Assumption.RECORDS_WAIT else ()
         return replace(
@@ -138,7 +138,7 @@ def compute_growth_report(
     readings: list[Forecast | None] = []
     for record in block.table.readings:
         try:
-            readings.append(_forecast_with_odd_clusters(record, between, plan, assumptions))
+            readings.append(forecast_with_odd_clusters(record, between, plan, assumptions))
         except InputError:
             readings.append(None)
     unread = _compare_readings(forecast, readings)
@@ -177,7 +177,7 @@ def _choose_trend_days(block: BlockRecord, forecast: Forecast) -> list[date]:
     return sorted({end, *chosen})
 
 
-def _forecast_with_odd_clusters(
+def forecast_with_odd_clusters(
     block: BlockRecord, between: Between, plan: CropPlan | None, assumptions: Assumptions
 ) -> Forecast:
     """Compute a forecast with or without the clusters that it shows to be odd."""
@@ -193,7 +193,8 @@ def _forecast_with_odd_clusters(
     return replace(forecast, choices=(*forecast.choices, choice))
 
 
-def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
+def summarize_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
+    """Return what a forecast says for the recommendation, with the sprays still unknown."""
     between_trees = forecast.tree_variance_fraction if forecast.has_interval else 0.0
     check = forecast.count_check
     first, last = forecast.baseline.first, forecast.end.days[-1]
@@ -242,7 +243,7 @@ def _compare_readings(
 
 def _judge_crop(forecast: Forecast) -> RecommendationCode:
     """Return the advice that the crop calls for, whatever the sample's size and the season."""
-    advice = decide(replace(_collect_evidence(forecast, None), obstacles=()))
+    advice = decide(replace(summarize_evidence(forecast, None), obstacles=()))
     return RecommendationCode.THIN_AGAIN if advice.is_heavy else advice.code
 
 

@@ -9,16 +9,18 @@ from random import Random
 from typing import Any
 
 import pytest
-from benchmarks.advice import run_trial
+from benchmarks.advice import NO_SPRAY, THINNING, run_trial
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
-from support.factories.messy_blocks import Problem, format_table, simulate_block
+from support.factories.messy_blocks import BLOOM_CLUSTERS, Problem, format_table, simulate_block
 from support.factories.sources import SOURCES
 
 import fieldcam
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Question
 from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.report import compute_growth_report
 from fieldcam.types import SizeSource
 from fieldcam.ui.cli.forecast_text import format_forecast
 
@@ -120,8 +122,24 @@ def test_printed_figures_imply_the_printed_advice(
 def test_simulated_field_problems_give_no_wrong_advice(
     problem: Problem, source: SizeSource
 ) -> None:
-    trial = run_trial(source, problem, 70, seed=7)
-    assert not trial.is_wrong and (trial.is_given or problem is Problem.OVERTHINNED)
+    codes = run_trial(source, problem, 70, seed=7).codes
+    assert codes[0.7] not in THINNING and codes[1.5] not in NO_SPRAY
+    assert codes[0.7] in NO_SPRAY or problem is Problem.OVERTHINNED
+
+
+def test_a_heavy_crop_after_a_cold_week_is_rarely_left_unsprayed() -> None:
+    seeds = range(9_300_000, 9_300_048, 2)
+    trials = [run_trial(SizeSource.CALIPERS, Problem.COLD, 70, seed) for seed in seeds]
+    assert sum(trial.codes[1.25] in NO_SPRAY for trial in trials) <= 3
+
+
+@pytest.mark.parametrize("problem", [Problem.COLD, Problem.SKIPPED])
+def test_the_benchmark_gives_the_advice_of_the_report(problem: Problem, tmp_path: Path) -> None:
+    block = simulate_block(problem, SizeSource.CALIPERS, 7, tmp_path)
+    for ratio, code in run_trial(SizeSource.CALIPERS, problem, 70, seed=7).codes.items():
+        plan = CropPlan(BLOOM_CLUSTERS, block.true_fruit_per_tree / ratio)
+        report = compute_growth_report(block.observed, plan=plan, sprays=[])
+        assert report.recommendation.code is code
 
 
 @pytest.mark.slow
