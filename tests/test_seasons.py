@@ -11,11 +11,14 @@ from seasons.simulation import check_season
 pytestmark = pytest.mark.integration
 
 
-@pytest.mark.parametrize(
-    "seed", [5, 6, 9, LARGE_BLOCK_EVERY - 1, 7005, 110077, 141171, 141245, 300049, 310029, 320028]
-)
+@pytest.mark.parametrize("seed", [5, 6, 9, 7005, 110077, 141171, 141245, 300049, 310029, 320028])
 def test_season_keeps_the_invariants(seed: int) -> None:
     check_season(seed)
+
+
+def test_large_season_tests_the_advice() -> None:
+    """This block's own target is too close to call."""
+    assert check_season(LARGE_BLOCK_EVERY - 1).has_advice
 
 
 def test_neighbor_is_not_taken_for_a_cluster_that_lost_its_fruit() -> None:

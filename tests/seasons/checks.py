@@ -300,7 +300,7 @@ def _check_report(orchard: Orchard, report: GrowthReport) -> None:
     elif advice == "do_not_thin":
         assert high < orchard.target, problem
     elif advice == "on_target":
-        assert low <= orchard.target <= high, problem
+        assert low <= orchard.target <= high < 1.25 * orchard.target, problem
 
 
 @dataclass

@@ -14,6 +14,8 @@ FIRST_DAY = date(2026, 5, 21)
 BLOOM_CLUSTERS = 100
 LARGE_BLOCK_EVERY, LARGE_BLOCK_CLUSTERS = 4, 40
 """The last of every so many seeds has a block that is large enough for advice."""
+FULL_SAMPLE_EVERY, FULL_SAMPLE_CLUSTERS = 2 * LARGE_BLOCK_EVERY, 70
+"""Half of those have as many clusters as the season guide asks for."""
 HEAVY_DROP_EVERY = 4 * LARGE_BLOCK_EVERY
 """Such a block has everything that makes a light crop look heavy, which chance rarely combines."""
 VISIT_INTERVAL_DAYS = 4
@@ -22,6 +24,8 @@ PLACES_MM = (0, -4, -9), (17, -7, 3), (6, 15, 8), (-13, 10, -5), (-16, -9, 6)
 """The centers of a cluster's fruitlets, relative to its spur."""
 CROP_RATIOS = 0.89, 0.89, 1.0, 1.35, 1.6
 """The true crop load over the target. Most are just beyond a limit of right advice."""
+CLEAR_CROP_RATIOS = 0.6, 1.6
+"""A large block then gets these targets too, for which a working app gives advice."""
 STRIPPED_FRACTIONS = 0.12, 0.35
 """The fraction of the clusters that lose all fruit, in a normal drop and in a heavy one."""
 NEIGHBOR_FRACTIONS = 0.3, 0.9
@@ -185,7 +189,8 @@ class Orchard:
         self.visits = [FIRST_DAY + timedelta(VISIT_INTERVAL_DAYS * k) for k in range(visits)]
         count = rng.choice((4, 4, 4, 5, 5, 6, 8))
         if self.is_large:
-            count = LARGE_BLOCK_CLUSTERS
+            is_full = (self.seed + 1) % FULL_SAMPLE_EVERY == 0
+            count = FULL_SAMPLE_CLUSTERS if is_full else LARGE_BLOCK_CLUSTERS
             self.behaviors &= LARGE_BLOCK_BEHAVIORS
             self.behaviors |= {Behavior.COUNT, Behavior.HIDDEN_FRUITLET, Behavior.NEIGHBORS}
         stripped_fraction = rng.choice(STRIPPED_FRACTIONS)

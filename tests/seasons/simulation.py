@@ -23,6 +23,7 @@ from seasons.equipment import GPU, OrchardPhone, OrchardRecorder, Scene
 from seasons.mixups import Mixups
 from seasons.orchard import (
     BLOOM_CLUSTERS,
+    CLEAR_CROP_RATIOS,
     FOREIGN_TAG,
     Behavior,
     Equipment,
@@ -40,6 +41,7 @@ class SeasonResult:
     """What a season that kept all invariants adds to the statistics of a range of seeds."""
 
     has_advice: bool
+    """Whether it got advice, which was right, for any of its targets."""
     hard_scans: int
     """The scans of the clusters that are hard to track."""
     errors: Mapping[TrackerError, int]
@@ -128,6 +130,11 @@ def _run(
         table = check_folder(orchard, store)
         mixups.check(store)
         has_advice = check_forecast(orchard, store)
+        for crop_ratio in CLEAR_CROP_RATIOS if orchard.is_large else ():
+            orchard.target = orchard.compute_crop_load() / crop_ratio
+            orchard.story.append(f"The office sets the target to {orchard.target:.0f}")
+            store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, orchard.target))
+            has_advice |= check_forecast(orchard, store)
     for crew in crews:
         with crew.laptop.opened() as store:
             assert read_table(store) == table, f"5: {crew.laptop.path.name} differs from the office"
