@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from benchmarks.advice import NO_SPRAY, THINNING, run_trial
+from benchmarks.advice import NO_SPRAY, THINNING, compute_frequency, run_trial
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from support.factories.messy_blocks import BLOOM_CLUSTERS, Problem, format_table, simulate_block
@@ -25,6 +25,8 @@ from fieldcam.types import SizeSource
 from fieldcam.ui.cli.forecast_text import format_forecast
 
 pytestmark = pytest.mark.integration
+MIN_ADVISED = 0.85
+"""The fraction of the blocks far from their target that must get advice."""
 SIZES = st.integers(10, 300).map(lambda tenths: str(tenths / 10))
 CELLS = st.one_of(SIZES, SIZES, st.sampled_from(["", "", "x", "0", "-", "NA", "?", "8", "12"]))
 ANSWERS = st.fixed_dictionaries(
@@ -144,6 +146,10 @@ def test_the_benchmark_gives_the_advice_of_the_report(problem: Problem, tmp_path
 
 @pytest.mark.slow
 @pytest.mark.parametrize("source", SOURCES)
-def test_intervals_have_90_percent_coverage(source: SizeSource) -> None:
+def test_intervals_hold_and_still_give_advice(source: SizeSource) -> None:
     trials = [run_trial(source, Problem.CLEAN, 70, seed) for seed in range(8_500_000, 8_500_200)]
-    assert 0.85 <= sum(each.is_covered for each in trials) / len(trials) <= 0.98
+    coverage = sum(each.is_covered for each in trials) / len(trials)
+    # A camera's interval allows for errors that these lists lack, so only its use is limited.
+    assert coverage >= 0.85 and (coverage <= 0.98 or source.is_camera)
+    assert compute_frequency(trials, 0.7, NO_SPRAY) >= MIN_ADVISED
+    assert compute_frequency(trials, 1.5, THINNING) >= MIN_ADVISED
