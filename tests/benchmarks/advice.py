@@ -18,6 +18,7 @@ from tempfile import TemporaryDirectory
 from support.factories.messy_blocks import BLOOM_CLUSTERS, Problem, simulate_block
 
 from export.common import open_process_pool
+from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Forecast
@@ -62,7 +63,10 @@ class Trial:
 def run_trial(source: SizeSource, problem: Problem, clusters: int, seed: int) -> Trial:
     """Simulate a block, and judge its crop load and its advice for each target."""
     with TemporaryDirectory() as folder:
-        block = simulate_block(problem, source, seed, Path(folder), clusters)
+        try:
+            block = simulate_block(problem, source, seed, Path(folder), clusters)
+        except InputError:  # By chance, two unnumbered fruitlets can look like a repeated row.
+            return Trial(dict.fromkeys(RATIOS, RecommendationCode.NONE))
     truth = block.true_fruit_per_tree
     plan = CropPlan(BLOOM_CLUSTERS, truth)
     # The target changes no forecast, so all targets share them.
