@@ -4,7 +4,7 @@ An office's entries are stored without gaps, because a gap means that something 
 about other crews' blocks have no effect here, and other laptops' entries are never fetched.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -96,10 +96,24 @@ def _iter_block_changes(
         if entry.id in new and (change := _describe(season, entry)):
             by_whom = f" ({entry.operator})" if entry.operator and entry.is_by_person else ""
             yield change + by_whom
-    for undo in season.undos:
-        undone = store.journal.find(undo.events[0].parent or "") if undo.id in new else None
-        if undone is not None and undone.id not in new:
-            yield f"{_describe(season, undone) or f'{season.block.label}: a change'} (undone)"
+    label = season.block.label
+    targets = (undo.events[0].parent or "" for undo in season.undos if undo.id in new)
+    undone = list(filter(None, (store.journal.find(key) for key in targets if key not in new)))
+    for entry in undone:
+        if not isinstance(entry.command, events.TableImported):
+            yield f"{_describe(season, entry) or f'{label}: a change'} (undone)"
+    imported = _list_tables(entry for entry in season.entries if entry.id in new)
+    withdrawn = _list_tables(undone)
+    for file in sorted(imported):
+        yield f"{label}: caliper table {file} {'replaced' if file in withdrawn else 'imported'}"
+    for file in sorted(withdrawn - imported):
+        yield f"{label}: caliper table {file} withdrawn"
+
+
+def _list_tables(entries: Iterable[Entry]) -> set[str]:
+    """Return the file names of the caliper tables that some entries have imported."""
+    commands = (entry.command for entry in entries)
+    return {event.file for event in commands if isinstance(event, events.TableImported)}
 
 
 def _describe(season: Season, entry: Entry) -> str:

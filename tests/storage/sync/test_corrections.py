@@ -185,3 +185,22 @@ def test_correction_of_another_crews_part_of_a_block_is_named(farm: Farm) -> Non
         visit = OpenVisit(store, StoredWalk(store).visit(days_later=1))
         apply(visit, on(2, remove, tag_id=21), is_approved=True)
     assert "another crew's work in North" in farm.hand_back()
+
+
+def test_table_that_the_office_corrected_is_named(farm: Farm, tmp_path: Path) -> None:
+    def import_table(machine: Laptop, *options: str) -> None:
+        farm.run(machine, "import", table, "--block", "Gala", *options)
+
+    table = tmp_path / "gala.csv"
+    table.write_text("cluster,fruit,2026-05-11,2026-05-16\n1,1,8.0,12.0\n1,2,7.0,7.9\n")
+    import_table(farm.laptop)
+    farm.deliver(farm.laptop)
+    table.write_text(table.read_text().replace("7.9", "9.7"))
+    import_table(farm.office, "--replace")
+    assert farm.hand_back().splitlines()[2:] == [
+        "Received 1 change from the office:",
+        "  Gala: caliper table gala.csv replaced",
+    ]
+    table.write_text(table.read_text() + "2,1,8.2,12.1\n")
+    import_table(farm.office)
+    assert "Gala: caliper table gala.csv imported" in farm.hand_back()
