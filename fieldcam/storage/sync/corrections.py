@@ -49,12 +49,13 @@ def pull_corrections(store: StoreReader, transport: Transport) -> Corrections:
         return Corrections()
     offices = {log.device for log in office_logs}
     known = store.journal.list_ids()
+    before = store.load_catalog()
     with open_with_tables(store.folder.path) as writer:
         pulled = pull_remote(writer, transport, offices.__contains__, takes_photos=False)
         new = filter(None, map(writer.journal.find, writer.journal.list_ids() - known))
         entries = sorted((e for e in new if e.device in offices), key=attrgetter("order"))
         catalog = writer.load_catalog()
-        changes = list(_iter_catalog_changes(catalog, entries))
+        changes = list(_iter_catalog_changes(writer, before, catalog, entries))
         problems = list(_iter_pull_problems(pulled, offices))
         for block in catalog.blocks:
             if of_block := [entry for entry in entries if entry.block in block.members]:
@@ -77,14 +78,35 @@ def _has_all(store: StoreReader, logs: Sequence[LogName]) -> bool:
     return has_entries and all(store.objects.path(name).exists() for name in names)
 
 
-def _iter_catalog_changes(catalog: Catalog, entries: Sequence[Entry]) -> Iterator[str]:
-    """Yield a line for each block that the entries have added, renamed, described or merged."""
+def _iter_catalog_changes(
+    store: StoreReader, before: Catalog, catalog: Catalog, entries: Sequence[Entry]
+) -> Iterator[str]:
+    """Yield a line for each block that the entries have added, renamed, described or merged.
+
+    `before` is the catalog without the entries, which has the names that the crew knows.
+    """
+    new = {entry.id for entry in entries}
+    active = {entry.id for entry in catalog.entries}
     for entry in entries:
         event = entry.command
         if isinstance(event, events.BlockCreated) and (block := catalog.get_block(entry.id)):
             yield f"{block.label}: block added"
-        elif isinstance(event, events.BlockChange) and (block := catalog.get_block(event.block)):
-            yield f"{block.label}: {event.describe()}"
+        elif isinstance(event, events.BlockChange) and entry.id in active:
+            if block := before.get_block(event.block) or catalog.get_block(event.block):
+                yield _describe_block_change(block.label, event)
+        elif isinstance(event, events.Undone) and event.entry not in new:
+            undone = store.journal.find(event.entry)
+            change = None if undone is None else undone.command
+            if isinstance(change, events.BlockChange) and (
+                block := catalog.get_block(change.block)
+            ):
+                yield f"{_describe_block_change(block.label, change)} (undone)"
+
+
+def _describe_block_change(label: str, event: events.BlockChange) -> str:
+    if isinstance(event, events.BlockRenamed):
+        return f"{label}: renamed to {event.name}"
+    return f"{label}: {event.describe()}"
 
 
 def _iter_block_changes(

@@ -204,3 +204,13 @@ def test_table_that_the_office_corrected_is_named(farm: Farm, tmp_path: Path) ->
     table.write_text(table.read_text() + "2,1,8.2,12.1\n")
     import_table(farm.office)
     assert "Gala: caliper table gala.csv imported" in farm.hand_back()
+
+
+def test_renaming_names_the_old_block_and_its_undo_is_listed(farm: Farm) -> None:
+    farm.run(farm.office, "block", "rename", "North", "Hill")
+    assert "  North: renamed to Hill" in farm.hand_back()
+    farm.run(farm.office, "block", "undo")
+    assert "  North: renamed to Hill (undone)" in farm.hand_back()
+    farm.run(farm.office, "block", "rename", "North", "Top")
+    farm.run(farm.office, "block", "undo")
+    assert "from the office" not in farm.hand_back()
