@@ -17,6 +17,9 @@ from fieldcam.types import ImageU8
 
 JPEG_MARKER = re.compile(rb"\xff[^\x00\xd0-\xd7\xff]")
 JFIF = b"\xff\xe0"
+SEQUENTIAL_FRAMES = b"\xff\xc0", b"\xff\xc1"
+SEQUENTIAL_SCAN = bytes([0, 63, 0])
+"""The end of a sequential scan's header: all coefficients, with all their bits."""
 EXTRANEOUS = re.compile(r"(\d+) extraneous bytes before marker 0x(\w\w)")
 MAX_ALIGNMENT_BYTES = 32
 """Some cameras put a few arbitrary bytes before each marker, and libjpeg adds up several."""
@@ -48,6 +51,8 @@ def _clean_header(content: bytes) -> bytes:
     """Return a validated JPEG without padding between its header segments, or a JFIF version.
 
     simplejpeg refuses a header for any warning, and some cameras state an unknown version.
+    Others leave a sequential scan's parameters unset. libjpeg ignores those, but its warning about
+    them would hide one about lost data.
     """
     segments = [START_OF_IMAGE]
     position = len(START_OF_IMAGE)
@@ -55,7 +60,11 @@ def _clean_header(content: bytes) -> bytes:
         position = marker.end() + int.from_bytes(content[marker.end() : marker.end() + 2])
         if marker[0] != JFIF:
             segments.append(content[marker.start() : position])
-    return b"".join([*segments, content[marker.start() :] if marker else b""])
+    scans = content[marker.start() :] if marker else b""
+    if any(segment.startswith(SEQUENTIAL_FRAMES) for segment in segments):
+        end = len(START_OF_SCAN) + int.from_bytes(scans[2:4])
+        scans = scans[: end - len(SEQUENTIAL_SCAN)] + SEQUENTIAL_SCAN + scans[end:]
+    return b"".join([*segments, scans])
 
 
 def _is_padding(warning: str, content: bytes) -> bool:
