@@ -120,6 +120,7 @@ def _print_status(path: Path, *, as_json: bool) -> None:
         for claim in conflict["claims"]:
             device = f"{claim['name']} ({claim['device'][:8]})"
             lines.append(f"  {claim['id'][:8]}  {device}: {claim['value']}")
+        lines[-1] += " (in use)"
     if conflicts:
         lines.append("Run `fieldcam office resolve ID` with the ID of the side that is right.")
     statuses = [_status_to_dict(status) for status in devices]

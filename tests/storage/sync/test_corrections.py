@@ -167,6 +167,19 @@ def test_list_that_both_sides_corrected_is_reported(farm: Farm) -> None:
     assert "disagree about the list, tag 11" in farm.hand_back()
 
 
+def test_office_status_says_which_statement_counts(farm: Farm) -> None:
+    for machine, target in (farm.office, 80.0), (farm.laptop, 90.0):
+        with machine.opened() as store:
+            north = store.choose_season("North").block.id
+            store.append(SettingChanged(north, Setting.TARGET_FRUIT_PER_TREE, target))
+    assert "shows which statement counts" in farm.hand_back()
+    status = farm.run(farm.laptop, "office", "status").splitlines()
+    (marked,) = (line for line in status if line.endswith(" (in use)"))
+    with farm.laptop.opened() as store:
+        in_use = store.choose_season("North").get_settings()[Setting.TARGET_FRUIT_PER_TREE]
+    assert marked.endswith(f": {in_use:g} (in use)")
+
+
 def test_correction_reaches_the_crew_that_began_a_shared_block_later(farm: Farm) -> None:
     farm.other.walk(21)
     farm.deliver(farm.other)
