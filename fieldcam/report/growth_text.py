@@ -246,7 +246,10 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
             f" {reference.cutoff_mm_per_day:.2f} mm/day"
         )
     if report.crop is not None and report.forecast.correction != 1:
-        yield f"The published model gives {report.crop.published_fruit:.0f} fruit/tree"
+        answers = {choice.chosen for choice in report.forecast.choices}
+        is_published = Assumption.REFERENCE_GROWING not in answers
+        source = "The published model gives" if is_published else "The sizes as measured give"
+        yield f"{source} {report.crop.published_fruit:.0f} fruit/tree"
     if report.crop is not None and (area_cm2 := report.crop.plan.trunk_cm2) is not None:
         yield f"{report.crop.fruit / area_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
 

@@ -95,3 +95,13 @@ def test_a_block_that_may_be_overthinned_is_not_sent_for_more_clusters(tmp_path:
         Problem.OVERTHINNED, 9_300_042, tmp_path, answers={"reference": "top20"}
     )
     assert (forecast.fruit_per_tree, round(if_cold.fruit_per_tree)) == (None, 110)
+
+
+@pytest.mark.integration
+def test_a_figure_with_another_reference_is_not_called_the_published_one(tmp_path: Path) -> None:
+    forecast = forecast_table(Problem.OVERTHINNED, 9_300_000, tmp_path)
+    assert forecast.to_dict()["reference"]["n"] < 20
+    assert forecast.fruit_per_tree != forecast.expected_fruit_per_tree
+    text = "\n".join(format_forecast(forecast.details, details=True))
+    assert "published model" not in text
+    assert f"The sizes as measured give {forecast.fruit_per_tree:.0f} fruit/tree" in text
