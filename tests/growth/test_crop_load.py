@@ -46,6 +46,8 @@ def test_the_best_estimate_is_shown_and_the_published_figure_is_kept(tmp_path: P
     assert low <= published < 0.97 * expected and expected < high
     by_tree = [tree["fruit_per_tree"] for tree in document["trees"]]
     assert sum(by_tree) / len(by_tree) == pytest.approx(published, abs=0.1)
+    shown = [tree["expected_fruit_per_tree"] for tree in document["trees"]]
+    assert sum(shown) / len(shown) == pytest.approx(expected, abs=0.1)
 
     text = "\n".join(format_forecast(forecast.details, details=True))
     for output in (text, extract_page_text(forecast.to_html())):

@@ -35,6 +35,7 @@ def tree_properties(tree: TreeForecast) -> Json:
         "set_pct": round_optional(tree.set_pct, 1),
         "mean_diameter_mm": round_optional(sum(sizes) / len(sizes), 2) if sizes else None,
         "sized": len(sizes),
+        "expected_fruit_per_tree": None if crop is None else round_optional(crop.fruit, 1),
         "fruit_per_tree": None if crop is None else round_optional(crop.published_fruit, 1),
         "fruit_per_tree_low": round_optional(low, 1),
         "fruit_per_tree_high": round_optional(high, 1),
