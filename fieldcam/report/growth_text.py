@@ -441,6 +441,8 @@ def _format_state(fruitlet: FruitletForecast, ended: Measured | None) -> str:
         return STATE_LABELS[fruitlet.state]
     if GrowthFlag.GROWTH in fruitlet.flags or GrowthFlag.MATCH in fruitlet.flags:
         return "excluded"
+    if fruitlet.growth is not None:
+        return "not judged"  # The reference is unknown.
     sized = ended is not None and ended[1].diameter_mm is not None
     return "no earlier size" if sized else "no later size"
 

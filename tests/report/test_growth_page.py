@@ -103,6 +103,14 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     assert "1: 8.0 → 10.0 will set" in text and "10.0 will set (" not in text
 
 
+def test_fruitlet_without_a_reference_is_not_said_to_lack_a_size() -> None:
+    sizes = np.random.default_rng(0).normal(8.4, 0.4, 200).round(1).tolist()
+    report = small(*(fruitlet(k // 5, str(k), 8.0, size) for k, size in enumerate(sizes)))
+    assert report.forecast.reference is None
+    text = extract_page_text(render_forecast_page(summarize_forecast(report)))
+    assert f"1: 8.0 → {sizes[1]} not judged" in text and "no earlier size" not in text
+
+
 def test_unsized_fruitlet_is_not_called_unseen() -> None:
     sizes = fruitlet(5, "4", 8.0, 14.3).sightings
     late = FruitletRecord(5, "4", {day_date(4): sizes[day_date(4)]})
