@@ -186,7 +186,7 @@ def judge(report: GrowthReport, best: GrowthReport, truth: float) -> Trial:
     is_given = report.recommendation.code is not RecommendationCode.NONE
     was_given = best.recommendation.code is not RecommendationCode.NONE
     is_safe = low <= truth <= high or not is_given
-    error = report.crop.fruit / best.crop.fruit - 1
+    error = report.crop.fruit / best.crop.published_fruit - 1  # Exact sizes need no correction.
     return Trial(error, is_safe, is_given - was_given, is_wrong(report, truth))
 
 
