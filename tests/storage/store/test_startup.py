@@ -133,7 +133,9 @@ def test_only_a_copy_gets_a_new_identity_and_no_key_is_replaced(
 def test_drive_without_inodes_keeps_its_identity_wherever_it_is_mounted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
-    drives = [SimpleNamespace(mountpoint=str(tmp_path / name), fstype=kind) for name in "EF"]
+    drives = [
+        SimpleNamespace(device=name, mountpoint=str(tmp_path / name), fstype=kind) for name in "EF"
+    ]
     monkeypatch.setattr("psutil.disk_partitions", lambda all: drives)
     with small_store(tmp_path / "E" / "data") as store:
         device = store.identity.device
