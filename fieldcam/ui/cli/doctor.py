@@ -227,7 +227,8 @@ def check_calibration(data: Path) -> Check:
     )
     numbers = f"baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px"
     if not camera.has_working_range:
-        return Check("calibration", Health.WARNING, f"{numbers}. {NO_RANGE_WARNING}")
+        text = f"{path.parent.name}: {numbers}{remark}. {NO_RANGE_WARNING}"
+        return Check("calibration", Health.WARNING, text)
     numbers += f", working range {camera.working_range.label}"
     return Check("calibration", Health.GOOD, f"{path.parent.name}: {numbers}{remark}")
 

@@ -97,7 +97,8 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
         (file,) = data.glob("calibrations/*/calibration.yml")
         assert LatestCalibration(walk.store).problem == ""
         checked = check_calibration(data)
-        assert checked.health is Health.GOOD
+        # The file loads, but its camera is a toy that could measure at no range.
+        assert checked.health is Health.WARNING and "no working range" in checked.text
         assert (
             "baseline 60.00 mm" in checked.text
             and "for images that are already rectified" in checked.text
