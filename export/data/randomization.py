@@ -2,7 +2,8 @@
 
 Variations include crowded clusters; leaf-colored fruit; smooth, round fruit of any color; sunlight
 in addition to the flash; fingers that hold leaves aside; leaves pressed against fruit; blushed and
-russeted skin; buds, dried petals and stubs of bark; and dirty cards, some of them behind the fruit.
+russeted skin; buds, dried petals and stubs of bark; dirty cards, some of them behind the fruit; and
+what real daylight photos show: slender, dark or downy fruit with long stamens, in deep shade.
 """
 
 from dataclasses import replace
@@ -12,15 +13,17 @@ import numpy as np
 from export.simulator import meshes as shapes
 from export.simulator.anatomy import Anatomy
 from export.simulator.capture import sample_daylight
-from export.simulator.materials import Style, jitter_color
+from export.simulator.materials import Style, jitter_color, mix_colors
 from export.simulator.meshes import F32, Mesh, MeshPart
 from export.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
 from export.simulator.render import SceneLight
-from export.simulator.scene import Scene, build_scene
+from export.simulator.scene import Scene, SceneFruitlet, build_scene
 
 ROUND_FRACTION = 0.35
 """The fraction of scenes with round fruit, so that older apples and test balls are measured too."""
 STAIN = np.array([0.22, 0.09, 0.05], np.float32)
+OLIVE = np.array([0.13, 0.16, 0.04], np.float32)
+DRIED_PETAL = np.array([0.55, 0.2, 0.05], np.float32)
 FINGER_RADIUS_MM = (6.0, 9.5)
 SKIN_TONES = np.array([[0.55, 0.36, 0.27], [0.40, 0.24, 0.16], [0.20, 0.11, 0.07]], np.float32)
 GLOVES = np.array([[0.05, 0.06, 0.08], [0.5, 0.5, 0.48], [0.1, 0.25, 0.5], [0.5, 0.3, 0.08]])
@@ -72,6 +75,8 @@ def build_randomized_scene(
         added.append(card.transform(scene.tag_rotation, behind_mm))
     for fruitlet in scene.fruitlets:
         if rng.random() < 0.15:
+            added.append(_make_dried_petal(fruitlet, rng))
+        if rng.random() < 0.15:
             added.append(_make_occluding_leaf(scene, fruitlet.center_mm, fruitlet.diameter_mm, rng))
     if rng.random() < 0.15:
         added += _make_fingers(rng)
@@ -84,6 +89,15 @@ def randomize_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
         return light
     daylight = sample_daylight(light, rng)
     return replace(daylight, lamp_strength=light.lamp_strength * float(rng.choice([0.0, 0.3, 0.8])))
+
+
+def deepen_shade(light: SceneLight, rng: np.random.Generator) -> SceneLight:
+    """Dim the sky beside a strong sun, as the canopy does. A light without sun stays as it is."""
+    if light.sun is None:
+        return light
+    left = np.float32(rng.uniform(0.15, 0.8))
+    sun = replace(light.sun, strength=light.sun.strength + float((1 - left) * light.sky.mean()))
+    return replace(light, sky=light.sky * left, ground=light.ground * left, sun=sun)
 
 
 def _match_leaf_color(scene: Scene, rng: np.random.Generator) -> Scene:
@@ -103,7 +117,8 @@ def _vary_style(style: Style, rng: np.random.Generator) -> Style:
     """Widen the range of a tree's colors, and often make its leaves as bright as its fruit."""
     return replace(
         style,
-        skin=jitter_color(rng, style.skin, 0.25),
+        skin=jitter_color(rng, mix_colors(style.skin, OLIVE, rng.random() ** 2), 0.25),
+        wool=style.wool * rng.uniform(0.7, 1.6),
         blush=jitter_color(rng, style.blush, 0.3),
         sepal=jitter_color(rng, style.sepal, 0.25),
         stem=jitter_color(rng, style.stem, 0.25),
@@ -119,12 +134,14 @@ def _draw_irregular(
     usual = Anatomy.draw(rng, diameter_mm, elongation, openness)
     return replace(
         usual,
-        length_mm=usual.length_mm * rng.uniform(0.97, 1.18),
+        length_mm=usual.length_mm * rng.uniform(0.97, 1.22),
         taper=min(usual.taper * rng.uniform(0.85, 1.2), 0.95),
         stalk_radius_mm=usual.stalk_radius_mm * rng.uniform(0.8, 1.3),
         neck_radius_mm=min(usual.neck_radius_mm * rng.uniform(0.85, 1.3), 0.46 * diameter_mm),
         neck_mm=usual.neck_mm * rng.uniform(0.7, 1.4),
-        sepal_mm=usual.sepal_mm * rng.uniform(0.7, 1.25),
+        sepal_mm=usual.sepal_mm * rng.uniform(0.6, 1.25),
+        stamens=round(usual.stamens * rng.uniform(0.8, 1.7)),
+        stamen_reach=rng.uniform(0.8, 1.9),
     )
 
 
@@ -155,6 +172,17 @@ def _build_round_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
         return replace(style, skin=skin, sepal=sepal, skin_gloss=gloss, redness=redness, wool=0.0)
 
     return build_scene(plan, 0.0, restyle, draw)
+
+
+def _make_dried_petal(fruitlet: SceneFruitlet, rng: np.random.Generator) -> Mesh:
+    """Make a brown, curled petal that still hangs on a fruitlet's calyx."""
+    length_mm = rng.uniform(5, 12)
+    bend_rad, fold_rad = rng.uniform(0.8, (3, 1.3))
+    color = jitter_color(rng, DRIED_PETAL, 0.3)
+    petal = shapes.make_leaf(length_mm, length_mm * 0.55, bend_rad, fold_rad, 0.2, color)
+    at_mm = fruitlet.center_mm + fruitlet.axis * fruitlet.anatomy.top_mm + rng.normal(0, 1.5, 3)
+    turn = np.linalg.qr(rng.normal(size=(3, 3)))[0]
+    return petal.transform(turn.astype(np.float32), at_mm.astype(np.float32))
 
 
 def _make_debris(scene: Scene, rng: np.random.Generator) -> Mesh:

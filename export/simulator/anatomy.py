@@ -56,6 +56,8 @@ class Anatomy:
     sepal_curl_rad: float
     """The further angle by which a sepal bends back toward its tip."""
     stamens: int
+    stamen_reach: float = 1.0
+    """A factor on the stamens' length."""
 
     @classmethod
     def draw(
@@ -222,6 +224,7 @@ def _make_stamens(rng: np.random.Generator, anatomy: Anatomy, style: Style) -> l
     spread = 0.1 + 0.4 * max(anatomy.sepal_lean_rad, 0)
     heading = ring * rng.normal(spread, 0.2, (count, 1)) + (0, 0, 1)
     reach = heading * anatomy.sepal_mm * rng.uniform(0.45, 0.9) * rng.uniform(0.6, 1.15, (count, 1))
+    reach *= anatomy.stamen_reach
     t = np.linspace(0, 1, 4)[None, :, None]
     paths = roots[:, None] + reach[:, None] * t + rng.normal(0, 0.5, (count, 1, 3)) * t**2
     filament = mix_colors(style.sepal * 1.25, style.anther, rng.uniform(0, 0.6))
