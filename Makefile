@@ -14,7 +14,6 @@ PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ig
 REAL ?= ../shared/real
 # The last release, 0.12.0.
 BASE ?= f385fe8f
-RENDER := $(BIN)/python -m export render-windows --close --out export/.cache/close
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
@@ -64,20 +63,8 @@ test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no dat
 bench: $(VENV)/.test-ready ## Compare the speed with that of BASE=COMMIT, and check the limits
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.regression $(BASE) $(BENCH_ARGS)
 
-train-held-out: $(VENV)/.export-ready ## Train two detectors that never see the real fruitlet frames
-	@test -d $(REAL)/fruit || { echo "$(REAL)/fruit is missing; see docs/explanation/model-card.md." >&2; exit 2; }
-	$(RENDER) --first 4000 --count 175
-	$(RENDER) --first 504000 --count 130 --randomize
-	$(RENDER) --first 800000 --count 130 --randomize --young
-	$(RENDER) --first 602000 --count 130 --daylight
-	$(RENDER) --first 701000 --count 30 --daylight --randomize
-	$(RENDER) --first 802000 --count 35 --daylight --randomize --young
-	for seed in 1 2; do \
-		$(BIN)/python -m export train-segmentation $(REAL)/fruit --folds 100 --start fresh \
-			--rendered export/.cache/close --cache export/.cache/features --crops 9000 \
-			--detector-steps 2000 --mask-steps 0 --rate 2e-3 --threads 1 --seed $$seed \
-			--out export/.cache/runs/no-frames-$$seed $(TRAIN_ARGS) || exit; \
-	done
+train: $(VENV)/.export-ready ## Train the bundled networks again, on the data sets in REAL=DIR
+	$(BIN)/python -m export train $(REAL) $(TRAIN_ARGS)
 
 measure-accuracy: $(VENV)/.test-ready ## Measure the networks on renders and on the photos in REAL=DIR
 	$(BIN)/python -m export evaluate-accuracy $(REAL) $(ACCURACY_ARGS)

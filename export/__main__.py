@@ -12,21 +12,16 @@ from fieldcam.errors import InputError
 
 GROUPS = {
     "Prepare data": {
-        "render-windows": "data.render_windows:render_windows",
         "make-masks": "torch_commands:make_masks",
         "record-walk": "data.record_walk:record_walk",
     },
     "Train": {
         "adapt": "torch_commands:adapt",
         "train-segmentation": "torch_commands:train_segmentation",
-        "train-spurs": "torch_commands:train_spurs",
-        "train-stereo": "torch_commands:train_stereo",
-        "tune-uncertainty": "evaluate.tune_uncertainty:tune_uncertainty",
+        "train": "torch_commands:train",
     },
     "Convert to ONNX": {
         "convert-backbone": "torch_commands:convert_backbone",
-        "convert-segmentation": "torch_commands:convert_segmentation",
-        "convert-stereo": "torch_commands:convert_stereo",
         "import-mask-rcnn": "torch_commands:import_mask_rcnn",
         "import-raft-stereo": "torch_commands:import_raft_stereo",
         "quantize": "torch_commands:quantize",
@@ -36,6 +31,7 @@ GROUPS = {
         "evaluate-frames": "evaluate.frames:evaluate_frames",
         "evaluate-passes": "evaluate.passes:evaluate_passes",
         "evaluate-phone": "evaluate.phone:evaluate_phone",
+        "evaluate-photos": "evaluate.fruitlet_photos:evaluate_photos",
         "evaluate-rings": "evaluate.live_rings:evaluate_rings",
     },
     "Compare with the paper": {

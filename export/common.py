@@ -7,8 +7,9 @@ fine-tuned network is measured.
 import signal
 import sys
 import zlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import gettempdir
 from typing import Any
@@ -23,8 +24,6 @@ from fieldcam.vision.model_registry import get_sidecar_path
 
 WEIGHTS = Path(__file__).parent / "weights"
 """The weights of the bundled networks, which are the default starting point."""
-FRESH = "fresh"
-"""The value of `--start` that means training from scratch."""
 TEACHER = "facebook/sam2.1-hiera-tiny"
 """The default model that turns boxes into masks."""
 
@@ -48,6 +47,18 @@ def run_command(command: Callable[[], None]) -> int:
 def _report_error(error: FieldcamError) -> int:
     sys.stderr.write(f"{error}\n")
     return error.exit_code
+
+
+@contextmanager
+def handle_stop_signals(stop: Callable[[], None]) -> Iterator[None]:
+    """Make SIGTERM and Ctrl+C call `stop` instead of exiting, within the context."""
+    signals = (signal.SIGTERM, signal.SIGINT)
+    previous = {number: signal.signal(number, lambda *_: stop()) for number in signals}
+    try:
+        yield
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
 
 
 def open_process_pool(processes: int | None) -> ProcessPoolExecutor:

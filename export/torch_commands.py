@@ -3,37 +3,28 @@
 Each imports its module only when it runs, so that its help does not need 5 GB of packages.
 """
 
+import sys
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Literal, get_args
 
 from cyclopts import Parameter
 
-from export.common import FRESH, TEACHER, WEIGHTS
+from export.common import TEACHER
 from fieldcam._util.command_line import Count, PositiveCount, PositiveNumber, Switch, parse_with
 
-BACKBONE = "facebook/dinov2-small"
-
-
-def _parse_device(name: str) -> str:
-    import torch
-
-    try:
-        torch.ones(1, device=name).cpu()
-    except (RuntimeError, AssertionError, ImportError) as error:  # It depends on the backend.
-        raise ValueError(f"PyTorch has no device {name!r} here") from error
-    return name
+Stage = Literal[
+    "render", "label", "outline", "detector", "masks", "stereo", "spurs",
+    "calibrate", "quantize", "evaluate", "bundle",
+]  # fmt: skip
+"""The methods of `Training`, in the order in which they run."""
+MASKS_PER_CROP = 3
+"""A step of the mask branch takes this many fruit for each crop in a step of the detector."""
 
 
 def _parse_names(text: str) -> tuple[str, ...]:
     return tuple(name.strip() for name in text.split(",")) if text else ()
 
 
-Device = Annotated[
-    str,
-    parse_with(_parse_device, "DEVICE"),
-    Parameter(help="A PyTorch device such as cuda. Only cpu has been tested."),
-]
-Threads = Annotated[PositiveCount, Parameter(help="The number of CPU threads.")]
 Names = Annotated[
     tuple[str, ...], parse_with(_parse_names, "A,B,..."), Parameter(show_default=False)
 ]
@@ -48,7 +39,6 @@ def make_masks(
     fruitlet: FruitClasses = (),
     max_boxes: PositiveCount | None = None,
     teacher: str = TEACHER,
-    threads: Threads = 2,
 ) -> None:
     """Turn box labels into masks with SAM 2.1.
 
@@ -65,11 +55,8 @@ def make_masks(
         max_boxes: Try only N of the boxes.
         teacher: A SAM 2 model name or folder.
     """
-    import torch
-
     from export.data.segmentation.teacher import write_masks
 
-    torch.set_num_threads(threads)
     write_masks(labels, out, fruitlet, max_boxes, teacher)
 
 
@@ -77,10 +64,8 @@ def adapt(
     *,
     data: Path | None = None,
     start: Path | None = None,
-    device: Device = "cpu",
     undo: Switch = False,
     steps: PositiveCount = 300,
-    threads: Threads = 2,
 ) -> None:
     """Adapt the detector to the photos of a data folder.
 
@@ -98,223 +83,102 @@ def adapt(
         undo: Return to the previous network.
         steps: The number of training steps.
     """
-    from export.train.adapt import RATE, update_network
-    from export.train.segmentation_trainer import Schedule
+    from export.train.adapt import update_network
+    from export.train.recipe import Schedule
     from fieldcam.storage.store.folder import resolve_data_path
 
-    schedule = Schedule(steps, RATE, device=device)
-    update_network(resolve_data_path(data), start, schedule, threads, is_undo=undo)
+    schedule = Schedule(steps, rate=3e-4, batch=16, seed=1)
+    update_network(resolve_data_path(data), start, schedule, is_undo=undo)
 
 
 def train_segmentation(
-    labels: Path | None = None,
+    labels: Path,
     /,
     *,
     out: Path,
     fruitlet: FruitClasses = (),
     folds: PositiveCount = 5,
     fold: PositiveCount = 1,
-    rendered: Path | None = None,
-    frames: Path | None = None,
-    skip_tag: Count | None = None,
-    cache: Path | None = None,
     start: Path | None = None,
-    device: Device = "cpu",
-    crops: PositiveCount = 1500,
     detector_steps: Count = 400,
     mask_steps: Count = 300,
-    average: Switch = False,
-    rate: PositiveNumber = 5e-4,
+    rate: PositiveNumber = 3e-4,
     batch: PositiveCount = 16,
     seed: Count = 1,
-    threads: Threads = 2,
 ) -> None:
-    """Train or fine-tune Mask R-CNN.
+    """Fine-tune Mask R-CNN on your own photos.
 
-    To fine-tune, run `python -m export train-segmentation LABELS --out lab`. LABELS is a folder of
-    COCO files, such as `fieldcam export coco` writes, or of YOLO boxes. Boxes train the detector,
-    and masks also train the mask branch. The output is an ONNX file for `fieldcam models add
-    segmentation`.
+    Run `python -m export train-segmentation LABELS --out lab`. LABELS is a folder of COCO files,
+    such as `fieldcam export coco` writes, or of YOLO boxes. Boxes train the detector, and masks
+    also train the mask branch. The output is an ONNX file for `fieldcam models add segmentation`.
 
-    docs/how-to/train-networks.md has the commands that made the bundled network. A run that is
-    started again continues where it stopped.
+    It uses a CUDA GPU if there is one. A run that is started again continues where it stopped.
 
     Args:
         labels: A folder of photos, or a COCO file.
         out: The folder for checkpoints and output.
         folds: Hold out one photo in N for validation.
         fold: Which fold to hold out.
-        rendered: The output of `render-windows`.
-        frames: The folder with the frames of the paper's camera.
-        skip_tag: Omit this tag's frames.
-        cache: The folder for features (default: OUT/features).
-        start: The initial weights (default: the bundled ones), or `fresh` for random ones in the
-            parts that are trained.
-        crops: The number of crops whose features are cached, 0.4 MB each.
+        start: The initial weights (default: the bundled ones).
         detector_steps: The training steps of the detector.
         mask_steps: The training steps of the mask branch, if there are masks.
-        average: Average the trained network with the initial one, so that it forgets less.
         rate: The peak learning rate.
         batch: The number of crops per step.
         seed: The seed of the batches.
     """
     from export.convert.segmentation import BUNDLED_WEIGHTS
-    from export.train.segmentation import TrainingData, train_network
-    from export.train.segmentation_trainer import Schedule
+    from export.data.segmentation.labels import load_labeled_images, split_images
+    from export.train.recipe import Schedule
+    from export.train.segmentation import fine_tune
 
-    train_network(
-        TrainingData(labels, fruitlet, folds, fold, rendered, frames, skip_tag),
-        start or BUNDLED_WEIGHTS,
-        out,
-        schedule=Schedule(detector_steps, rate, batch, seed, device),
-        mask_steps=mask_steps,
-        is_averaged=average,
-        crop_count=crops,
-        cache=cache or out / "features",
-        threads=threads,
-    )
+    photos, held_out = split_images(load_labeled_images(labels, fruitlet), folds, fold)
+    detector = Schedule(detector_steps, rate, batch, seed)
+    masks = Schedule(mask_steps, rate, MASKS_PER_CROP * batch, seed)
+    fine_tune(photos, held_out, start or BUNDLED_WEIGHTS, out, detector, masks)
 
 
-def train_stereo(
+def train(
+    real: Path,
+    /,
     *,
-    data: Path,
-    out: Path,
-    start: Annotated[Path, Parameter(show_default=False)] = WEIGHTS / "stereo.safetensors",
-    minutes: PositiveNumber = 40.0,
-    iterations: PositiveCount = 4,
-    rate: PositiveNumber = 2e-4,
-    seed: Count = 1,
-    threads: Threads = 2,
-    bfloat16: Switch = False,
-    device: Device = "cpu",
-    drawn_share: float = 0.5,
-    photographs: Path | None = None,
-    workers: Count = 1,
+    recipe: Path = Path("export/recipe.toml"),
+    work: Path = Path("export/.cache/training"),
+    start: Path | None = None,
+    stages: Annotated[
+        tuple[Stage, ...], Parameter(consume_multiple=1, show_default=False)
+    ] = get_args(Stage),
 ) -> None:
-    """Train RAFT-Stereo on rendered pairs.
+    """Train all bundled networks from public weights and the data sets.
 
-    docs/how-to/train-networks.md has the commands. A run that is started again continues from its
-    last checkpoint.
+    `make train` runs this. It uses a CUDA GPU if there is one, and continues where it stopped. The
+    last stage replaces the files in `models_onnx` and `export/weights`.
 
     Args:
-        data: The folder of rendered shards, with train/ and val/.
-        out: The folder for checkpoints and output.
-        start: The initial weights (default: the bundled ones), or `fresh` to train from scratch.
-        minutes: The maximum total time.
-        iterations: The number of disparity updates.
-        rate: The peak learning rate.
-        seed: The seed of the batches.
-        bfloat16: Use bfloat16, which is faster on CPUs that support it.
-        drawn_share: The fraction of synthetic 2D pairs.
-        photographs: A folder whose `*/images` are used as textures.
-        workers: The number of data loader processes.
+        real: The folder with the data sets of docs/explanation/model-card.md.
+        recipe: The data mix, the steps and the seeds.
+        work: The folder for renders, labels, checkpoints and the new networks.
+        start: Continue from these weights of Mask R-CNN, which needs far fewer steps.
+        stages: Run only these stages (default: all).
     """
-    from export.train.stereo import train_network
-    from export.train.stereo_trainer import StereoConfig
+    from export.train.recipe import read_recipe
+    from export.train.stages import Training
 
-    config = StereoConfig(
-        out=out,
-        start=None if str(start) == FRESH else start,
-        minutes=minutes,
-        iterations=iterations,
-        rate=rate,
-        seed=seed,
-        threads=threads,
-        bfloat16=bfloat16,
-        device=device,
-    )
-    train_network(config, data, drawn_share, photographs, workers)
+    Training(read_recipe(recipe), real, work, start).run(sorted(stages, key=get_args(Stage).index))
 
 
-def train_spurs(
-    *,
-    out: Path,
-    cache: Path = Path("export/.cache/spurs"),
-    scenes: PositiveCount = 700,
-    steps: PositiveCount = 6000,
-    seed: Count = 1,
-    threads: Threads = 2,
-    bfloat16: Switch = False,
-) -> None:
-    """Train the network that points from a fruitlet to its spur.
+def convert_backbone(*, out: Path) -> None:
+    """Download DINOv2-small and convert it to the backbone.
 
-    `python -m export train-spurs --out models_onnx` renders clusters, trains on them from scratch,
-    and writes the ONNX file. A run that is started again continues where it stopped.
-
-    Args:
-        out: The folder that holds the manifest.
-        cache: The folder for the renders and the checkpoint.
-        scenes: The number of scenes, which have about 20 views of fruitlets each.
-        steps: The training steps.
-        seed: The seed of the initial weights and the batches.
-        bfloat16: Use bfloat16, which is faster on CPUs that support it.
-    """
-    from export.train.spurs import train_network
-
-    train_network(out, cache, scenes, steps, seed, threads, bfloat16)
-
-
-def convert_backbone(*, out: Path, model: str = BACKBONE) -> None:
-    """Download DINOv2 and convert it to the backbone.
-
-    Run `python -m export convert-backbone --out models_onnx`. The bundled file was made this way,
-    and all training uses that file. Only a change of the backbone itself needs this command, and
-    the detector must then be trained again.
+    The bundled file was made by `python -m export convert-backbone --out models_onnx`. `make train`
+    leaves it as it is, because custom networks and stored features depend on its exact bytes.
 
     Args:
         out: The folder for the file.
-        model: A DINOv2 model name or folder.
     """
     from export.convert import backbone
     from fieldcam.vision.model_registry import BACKBONE_PATH
 
-    backbone.convert_backbone(model, out / BACKBONE_PATH.name)
-
-
-def convert_segmentation(checkpoint: Path, /, *, out: Path, about: Path | None = None) -> None:
-    """Convert a train-segmentation checkpoint to ONNX.
-
-    Run `python -m export convert-segmentation CHECKPOINT --out models_onnx`.
-
-    For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`.
-
-    Args:
-        checkpoint: The weights that `train-segmentation` wrote.
-        out: The folder that holds the manifest.
-        about: A JSON file to merge into the metadata of the weights and the manifest.
-    """
-    from export.convert.segmentation import convert_checkpoint
-
-    convert_checkpoint(checkpoint, out, about)
-
-
-def convert_stereo(
-    checkpoint: Path,
-    /,
-    *,
-    out: Path = Path("models_onnx"),
-    name: str = "stereo.onnx",
-    iterations: PositiveCount = 6,
-    least_confidence: float = 0.0,
-    about: Path | None = None,
-) -> None:
-    """Convert a train-stereo checkpoint to ONNX.
-
-    `python -m export convert-stereo CHECKPOINT --out models_onnx` takes a checkpoint written by
-    `train-stereo`. For checkpoints from the RAFT-Stereo authors, use `python -m export
-    import-raft-stereo`.
-
-    Args:
-        checkpoint: The weights that `train-stereo` wrote.
-        out: The folder that holds the manifest.
-        name: The name of the ONNX file.
-        iterations: The number of disparity updates.
-        least_confidence: The minimum confidence logit for a disparity to be used.
-        about: A JSON file to merge into the manifest entry.
-    """
-    from export.convert.stereo import convert_checkpoint
-
-    convert_checkpoint(checkpoint, out / name, iterations, least_confidence, about)
+    backbone.convert_backbone(out / BACKBONE_PATH.name)
 
 
 def import_mask_rcnn(
@@ -412,5 +276,7 @@ def quantize(models: Path, /, *, out: Path) -> None:
         out: The folder for the quantized networks.
     """
     from export.convert.quantize import quantize_folder
+    from export.data.render_orchard import TUNING, iter_pair_folders
 
-    quantize_folder(models, out)
+    sys.stderr.write(f"Calibrating on {TUNING}. Rendering missing pairs takes several minutes.\n")
+    quantize_folder(models, out, list(iter_pair_folders(TUNING)))

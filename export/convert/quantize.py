@@ -10,7 +10,6 @@ import numpy.typing as npt
 
 from export.convert.manifest import update_manifest
 from export.convert.quantization import quantize
-from export.data.render_orchard import TUNING, iter_pair_folders
 from export.evaluate.sizes import analyze_pair
 from fieldcam.types import Matcher
 from fieldcam.vision import segmentation
@@ -54,14 +53,13 @@ def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, 
     }
 
 
-def quantize_folder(source: Path, out: Path) -> None:
-    """Quantize the networks in the folder `source`, and write them with a manifest to `out`."""
+def quantize_folder(source: Path, out: Path, pairs: Sequence[Path]) -> None:
+    """Quantize the networks in the folder `source`, and write them with a manifest to `out`.
+
+    The ranges of their values are taken from some of the folders of rendered `pairs`.
+    """
     models = find_models(shipped=Precision.FLOAT32.folder, named=source)
-    sys.stderr.write(
-        f"Calibrating on {TUNING}. Rendering any missing pairs takes several minutes.\n"
-    )
-    folders = list(iter_pair_folders(TUNING))
-    inputs = record_inputs(models, folders[:: len(folders) // CALIBRATION_PAIRS])
+    inputs = record_inputs(models, pairs[:: max(len(pairs) // CALIBRATION_PAIRS, 1)])
     out.mkdir(parents=True, exist_ok=True)
     chosen = (models.stereo,) if models.segmentation.backbone_sha256 else models.files
     for model in chosen:

@@ -1,4 +1,4 @@
-"""Convert a Mask R-CNN checkpoint to the ONNX file that fieldcam loads.
+"""Convert a Mask R-CNN to the ONNX file that fieldcam loads.
 
 The graph takes `image` (3, H, W), RGB 0..255, of any size and returns `boxes` (N, 4), `scores`
 (N,), `mask_boxes` (N, 4) and `mask_logits` (N, C, M, M). Boxes use pixel-edge coordinates: pixel i
@@ -6,8 +6,6 @@ spans i to i + 1. fieldcam's own graph also takes the backbone's `features` (C, 
 input `extra_boxes` (K, 4) adds K rows to the end of each output.
 """
 
-import json
-import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -24,12 +22,12 @@ from torch import Tensor, nn
 from export.common import WEIGHTS, install_network
 from export.convert.manifest import update_manifest
 from export.convert.quantization import store_as_float16
-from export.data.render_windows import render_close_up, render_scene_windows
-from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
+from export.data.render_windows import RenderSet, render_scene_windows
+from export.models.mask_rcnn import FruitletMaskRCNN
 from fieldcam.errors import InputError
 from fieldcam.types import FloatMap
 from fieldcam.vision.backbone import Backbone
-from fieldcam.vision.model_registry import BACKBONE_PATH, get_sidecar_path, hash_file
+from fieldcam.vision.model_registry import BACKBONE_PATH, hash_file
 from fieldcam.vision.onnx_session import FEATURES, OnnxModel, to_network_input
 from fieldcam.vision.segmentation import EXTRA_BOXES, MIN_FAINT_SCORE, get_signature
 
@@ -174,7 +172,7 @@ def check_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str
 @cache
 def draw_parity_images() -> tuple[Tensor, ...]:
     """Render (3, H, W) test images of several sizes."""
-    windows = render_scene_windows(1, False, render_close_up)
+    windows = render_scene_windows(RenderSet(1, 1), 1)
     images = (
         cv2.resize(w["left"], size[::-1]) for w, size in zip(windows, PARITY_SIZES, strict=True)
     )
@@ -211,14 +209,3 @@ def export_network(model: FruitletMaskRCNN, metadata: Mapping[str, Any], out: Pa
         path = install_network(built, out, entry)
     update_manifest(path, "segmentation", entry)
     return path
-
-
-def convert_checkpoint(checkpoint: Path, out: Path, about: Path | None) -> None:
-    """Export the checkpoint, check parity, and write the file and its manifest entry."""
-    model, metadata = load_weights(checkpoint)
-    if about:
-        metadata |= json.loads(about.read_text("utf-8"))
-        save_weights(model, metadata, checkpoint)
-    path = export_network(model, metadata, out)
-    get_sidecar_path(path).unlink()
-    sys.stderr.write(f"{path}: matches PyTorch\n")

@@ -1,7 +1,5 @@
-"""Convert a stereo checkpoint to the ONNX file that fieldcam loads, and check parity."""
+"""Convert a stereo network to the ONNX file that fieldcam loads, and check parity."""
 
-import json
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -13,7 +11,6 @@ from torch import Tensor, nn
 from export.convert.manifest import update_manifest
 from export.data.stereo.dataset import SEARCH_PX, SHRINK
 from export.models.raft import RaftConfig, RaftStereo
-from export.train.stereo_state import load_network
 from fieldcam.errors import FieldcamError
 from fieldcam.vision.onnx_session import OnnxModel
 from fieldcam.vision.stereo import SIGNATURE
@@ -120,16 +117,16 @@ def build_manifest_entry(
     }
 
 
-def convert_checkpoint(
-    checkpoint: Path, path: Path, iterations: int, min_confidence: float, about: Path | None
+def export_network(
+    network: RaftStereo,
+    iterations: int,
+    min_confidence: float,
+    metadata: Mapping[str, Any],
+    out: Path,
 ) -> None:
-    """Write the ONNX file `path` and its manifest entry, and print the entry."""
-    network, metadata = load_network(checkpoint)
-    path.parent.mkdir(parents=True, exist_ok=True)
+    """Write a network's ONNX file and its manifest entry to the folder `out`."""
+    path = out / "stereo.onnx"
+    out.mkdir(parents=True, exist_ok=True)
     parity = export_onnx(network, iterations, path, min_confidence)
-    metadata |= {"least_confidence": min_confidence}
-    if about:
-        metadata |= json.loads(about.read_text("utf-8"))
     entry = build_manifest_entry(network.config, iterations, parity, metadata)
     update_manifest(path, "stereo", entry)
-    sys.stdout.write(json.dumps(entry, indent=2) + "\n")

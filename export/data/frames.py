@@ -1,10 +1,8 @@
-"""Download the published frames of the paper's camera, which are our only real fruitlets."""
+"""Download the published frames of the paper's camera, our only real photos with a flash."""
 
-from collections.abc import Mapping
 from hashlib import sha256
 from http.client import HTTPException
 from pathlib import Path
-from typing import Any
 from urllib.request import urlopen
 
 import cv2
@@ -32,8 +30,6 @@ FIGURES = {
 """The path and SHA-256 of each figure."""
 MAX_FIGURE_BYTES = 32 << 20
 LINE_COLOR, INPAINT_RADIUS_PX = (0, 255, 0), 3
-UNKNOWN = "unknown"
-"""The entry in a network's record of training data that stands for an unrecorded past."""
 
 
 class FrameFruitlet(msgspec.Struct, frozen=True):
@@ -58,14 +54,6 @@ class Frame(msgspec.Struct, frozen=True):
 def read_frames() -> dict[str, Frame]:
     """Return the labels of the published frames, by file name."""
     return msgspec.json.decode(LABELS.read_bytes(), type=dict[str, Frame])
-
-
-def is_held_out(metadata: Mapping[str, Any], tag: int | None = None) -> bool:
-    """Return whether a network's metadata shows that it has seen no frame of a tag, or of any."""
-    record = metadata.get("seen", {})
-    seen = {name for part in ("detector", "masks") for name in record.get(part, [UNKNOWN])}
-    frames = (name for name, frame in read_frames().items() if tag in (None, frame.tag))
-    return seen.isdisjoint([UNKNOWN, *frames])
 
 
 def download_frames(folder: Path, source: str = SOURCE) -> None:

@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 
 from export.data.render_spurs import SpurWindow
-from export.data.segmentation.crops import F32, Sample
-from export.data.segmentation.orchard_effects import add_pen_marks
+from export.data.segmentation.pen_marks import add_pen_marks
+from export.data.segmentation.windows import F32, Window
 from fieldcam.types import ImageU8
 from fieldcam.vision.spurs import CROP_MM, CROP_PX
 
@@ -62,7 +62,7 @@ def crop_fruit(window: SpurWindow, index: int, rng: np.random.Generator) -> tupl
     if rng.random() < INKED_FRACTION:
         radius_px = PX_PER_MM * window.diameters_mm[index] / 2
         box = CROP_PX / 2 + radius_px * np.array([[-1, -1, 1, 1]], np.float32)
-        crop = add_pen_marks(Sample(crop, np.zeros(0, np.uint8), box, 1), rng)
+        crop = add_pen_marks(Window(crop, np.zeros_like(crop[..., 0]), boxes=box), rng)
     return crop, np.asarray(to_mm @ (window.spurs_px[index] - center_px), np.float32)
 
 

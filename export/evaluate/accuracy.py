@@ -9,7 +9,9 @@ import numpy as np
 from export.common import format_markdown_table
 from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair, read_truth
+from export.data.segmentation.fruitlet_photos import Split
 from export.evaluate import boxes, cameras, frames, out_of_distribution, photos, sizes
+from export.evaluate.fruitlet_photos import format_photo_table, match_photos
 from export.evaluate.sizes import analyze_pair
 from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
@@ -157,8 +159,10 @@ def iter_tables(models: Models, real: Path, clusters: int) -> Iterator[tuple[str
     `clusters` is the number of pairs of each out-of-distribution variant.
     """
     pipeline = Pipeline.from_models(models)
+    daylight = list(match_photos(models.segmentation, real / "fruitlet_photos", Split.TEST))
+    yield "Real fruitlets in daylight", format_photo_table(daylight, models.segmentation)
     fruitlets = list(frames.measure_frames(models, real / "fruitlets"))
-    yield "Real fruitlets", frames.format_frame_table({"these networks": fruitlets})
+    yield "Real fruitlets with a flash", frames.format_frame_table({"these networks": fruitlets})
     with_clicks = models.segmentation.backbone_sha256 is not None
     yield "Green tomatoes", evaluate_widths(pipeline, real / "tomato_green", with_clicks)
     yield "Green apples", evaluate_boxes(models, real / "apples_green")
@@ -179,9 +183,10 @@ def evaluate_accuracy(
 ) -> None:
     """Measure the networks on real photos and on rendered pairs.
 
-    This prints the accuracy page's tables for single photos. REAL holds the folders `fruitlets`,
-    `tomato_green` and `apples_green`, as in docs/explanation/model-card.md. Missing rendered
-    pairs are rendered first and cached, which takes about 30 minutes.
+    This prints the accuracy page's tables for single photos. REAL holds the folders
+    `fruitlet_photos`, `fruitlets`, `tomato_green` and `apples_green`, as in
+    docs/explanation/model-card.md. Missing rendered pairs are rendered first and cached, which
+    takes about 30 minutes.
 
     Args:
         real: The folder with the real photos.

@@ -18,7 +18,6 @@ from export.data.frames import (
     Frame,
     FrameFruitlet,
     download_frames,
-    is_held_out,
     read_frames,
 )
 from export.evaluate.photos import add_noise
@@ -184,33 +183,12 @@ def format_frame_table(columns: Mapping[str, Sequence[FrameOutcome]]) -> str:
     return format_markdown_table(["", *columns], *([label, *row] for label, row in rows.items()))
 
 
-def measure_held_out(runs: Path, folder: Path) -> dict[str, list[FrameOutcome]]:
-    """Measure the frames with each training run in `runs` that is named `no-frames*`.
-
-    Raises:
-        InputError: If there is no such run, or one has no record that it never saw the frames.
-    """
-    columns = {}
-    for run in sorted(runs.glob("no-frames*")):
-        models = find_models(named=run)
-        if not is_held_out(models.segmentation.metadata):
-            raise InputError(
-                f"{run} may have been trained on the frames, so its result is not held out.",
-                "Train it with --start fresh and without --frames.",
-            )
-        columns[f"held out ({run.name})"] = list(measure_frames(models, folder))
-    if not columns:
-        raise InputError(f"{runs} has no run named no-frames.", "Run `make train-held-out`.")
-    return columns
-
-
 def evaluate_frames(
     folder: Path = FRAMES,
     /,
     *,
     download: Switch = False,
     source: str = SOURCE,
-    runs: Path | None = None,
     models: Path | None = None,
     tag: Count | None = None,
     overlays: Path | None = None,
@@ -225,7 +203,6 @@ def evaluate_frames(
         folder: The folder of the frames.
         download: Rebuild the frames from the figures of Freeman and Kantor (arXiv 2503.03200).
         source: The URL of those figures, or of a mirror.
-        runs: Also test the held-out runs in this folder.
         models: A folder with other networks and their manifest.
         tag: Use only this tag's frames.
         overlays: A folder for annotated images.
@@ -238,6 +215,5 @@ def evaluate_frames(
     outcomes = list(measure_frames(networks, folder, tag, overlays))
     if not outcomes:
         raise InputError(f"No frame has the tag {tag}.")
-    label = "held out" if is_held_out(networks.segmentation.metadata, tag) else "not held out"
-    columns = measure_held_out(runs, folder) if runs else {}
-    sys.stdout.write(format_frame_table(columns | {label: outcomes}))
+    is_held_out = networks.segmentation.metadata.get("saw_frames") is False
+    sys.stdout.write(format_frame_table({"held out" if is_held_out else "not held out": outcomes}))

@@ -18,7 +18,12 @@ from torch.nn import functional as F
 from torchvision.models.resnet import BasicBlock
 from torchvision.ops import roi_align
 
-from export.models.certainty_head import CertaintyHead, compute_minor_axes
+from export.models.certainty_head import (
+    CertaintyHead,
+    compute_background_loss,
+    compute_certainty_loss,
+    compute_minor_axes,
+)
 
 EDGE_SIGMA_CELLS = 0.6
 EDGE_WEIGHT = 4.0
@@ -27,6 +32,8 @@ EDGE_WEIGHT = 4.0
 WIDTH_WEIGHT = 0.15
 WIDTH_ERROR_SCALE = 0.04
 """The relative width error at which the width loss starts to flatten."""
+
+CERTAINTY_WEIGHT = 0.3
 
 BLUR_RADIUS = 2
 POSITION_CHANNELS = 3
@@ -43,10 +50,26 @@ def expand_boxes(boxes: Tensor, factor: float) -> Tensor:
     return torch.cat([low - margin, high + margin], dim=1)
 
 
-def as_rois(boxes: list[Tensor]) -> Tensor:
-    """Return (N, 5) rows of image index and box, as `roi_align` expects."""
-    rows = [F.pad(b, (1, 0), value=float(i)) for i, b in enumerate(boxes)]
-    return torch.cat(rows)
+def jitter_boxes(boxes: Tensor) -> Tensor:
+    """Jitter (N, 4) boxes more than detection does, so masks rely on edges for size.
+
+    A few are far off, like a box around a click. A few lose one side, like a detection that stops
+    at a stalk across the fruit.
+    """
+    size = boxes[:, 2:] - boxes[:, :2]
+    draw = torch.rand(len(boxes), 1)
+    strength = (0.06 + 0.05 * (draw < 0.35) + 0.07 * (draw < 0.05)).to(boxes)
+    center = 0.5 * (boxes[:, :2] + boxes[:, 2:]) + torch.randn_like(size) * strength * size
+    half = 0.5 * size * torch.exp(torch.randn_like(size) * strength * 1.5)
+    side = F.one_hot(torch.randint(4, (len(boxes),)), 4) * (draw > 0.95)
+    cut = side * torch.cat([half, -half], dim=1) * (0.4 + 0.6 * torch.rand(len(boxes), 1))
+    return torch.cat([center - half, center + half], dim=1) + cut
+
+
+def make_training_rois(boxes: Tensor, growth: float) -> Tensor:
+    """Return (N, 5) rows of an image's index and a random window around its box."""
+    windows = expand_boxes(jitter_boxes(boxes), growth)
+    return torch.cat([torch.arange(len(boxes))[:, None], windows], dim=1)
 
 
 def _gaussian_kernel(sigma: float) -> Tensor:
@@ -90,16 +113,6 @@ def compute_overflow(masks: Tensor, targets: Tensor, windows: Tensor) -> Tensor:
     return (1 - inside_px / masks[:, 0].sum(dim=(1, 2)).clamp(min=1.0)).clamp(min=0)
 
 
-def compute_inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
-    """Return (N, 1, cells, cells) weights: 1 where a cell's center is in the (H, W) image."""
-    steps = (torch.arange(cells, device=windows.device) + 0.5) / cells
-    x = windows[:, 0:1] + (windows[:, 2:3] - windows[:, 0:1]) * steps
-    y = windows[:, 1:2] + (windows[:, 3:4] - windows[:, 1:2]) * steps
-    across = (x >= 0) & (x <= size[1])
-    down = (y >= 0) & (y <= size[0])
-    return (down[:, None, :, None] & across[:, None, None, :]).float()
-
-
 def compute_mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
     """Return the edge-weighted cross-entropy against soft targets, or 0 if N is 0.
 
@@ -123,6 +136,44 @@ def compute_width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tenso
         compute_minor_axes((each * inside).flatten(0, 1)) for each in (logits.sigmoid(), targets)
     )
     return WIDTH_WEIGHT * torch.log1p((found / true - 1).abs() / WIDTH_ERROR_SCALE).mean()
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class MaskBatch:
+    """B square images with one box each. The first N boxes hold a fruit, and the others none."""
+
+    images: Tensor
+    """(B, 3, S, S) RGB from 0 to 255."""
+    boxes: Tensor
+    """(B, 4)"""
+    masks: Tensor
+    """(N, 5, S, S) from 0 to 1: the visible part, the whole core, the visible skin, where the
+    outline is exact, and where the image has pixels."""
+    has_core: Tensor
+    """(N,) whether the whole core is known. Others' labels mostly show only the visible part."""
+
+
+def compute_mask_losses(
+    logits: Tensor, certainty: Tensor, rois: Tensor, batch: MaskBatch
+) -> dict[str, Tensor]:
+    """Return the losses by name, for the outputs of the mask branch on a batch.
+
+    Only the certainty head learns from the boxes without fruit, so that the masks still outline
+    fruit that looks unfamiliar.
+    """
+    count, cells = len(batch.masks), logits.shape[-1]
+    logits, windows = logits[:count], rois[:count, 1:]
+    truth = make_soft_targets(batch.masks, windows, cells)
+    is_known = F.pad(batch.has_core[:, None], (1, 0), value=True)[..., None, None]
+    inside = (truth[:, 4:] > 0.5).float() * is_known
+    overflow = compute_overflow(batch.masks, truth, windows)
+    return {
+        "mask": compute_mask_loss(logits, truth[:, :2], inside * truth[:, 3:4]),
+        "width": compute_width_loss(logits, truth[:, :2], inside),
+        "certainty": CERTAINTY_WEIGHT
+        * compute_certainty_loss(certainty[:count], logits, truth[:, [2, 1]], inside, overflow),
+        "background": CERTAINTY_WEIGHT * compute_background_loss(certainty[count:], len(certainty)),
+    }
 
 
 def make_position_channels(cells: int, growth: float) -> Tensor:
@@ -196,12 +247,13 @@ class MaskBranch(nn.Module):
             "places", make_position_channels(shape.cells, shape.growth), persistent=False
         )
 
-    def forward(self, images: Tensor, windows: list[Tensor]) -> tuple[Tensor, Tensor]:
+    def forward(self, images: Tensor, rois: Tensor) -> tuple[Tensor, Tensor]:
         """Return (N, 2, cells, cells) logits and (N, 2) certainty for all windows.
 
-        `images` is (B, 3, H, W) RGB from 0 to 255.
+        `images` is (B, 3, H, W) RGB from 0 to 255. Each of the (N, 5) `rois` is the index of an
+        image, and a window in it.
         """
-        pixels = roi_align(images, as_rois(windows), self.shape.cells, 1.0, 2, aligned=True)
+        pixels = roi_align(images, rois, self.shape.cells, 1.0, 2, aligned=True)
         centered = pixels - pixels.mean(dim=(2, 3), keepdim=True)
         crops = centered / (centered.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)
         full = self.at_full(

@@ -8,10 +8,8 @@ IMAGENET_MEAN, IMAGENET_SD = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
 """The normalization that these models expect, for RGB from 0 to 255."""
 
 
-def load_pretrained(class_name: str, name: str, option: str) -> Any:  # noqa: ANN401
+def load_pretrained(class_name: str, name: str, **settings: int) -> Any:  # noqa: ANN401
     """Load a model of a `transformers` class by its name on the hub, or from a folder.
-
-    `option` is the command-line option that names the model, for the error messages.
 
     Raises:
         InputError: If the model cannot be downloaded or its files are incomplete.
@@ -22,17 +20,14 @@ def load_pretrained(class_name: str, name: str, option: str) -> Any:  # noqa: AN
     transformers.logging.disable_progress_bar()  # type: ignore[no-untyped-call]
     try:
         model, report = getattr(transformers, class_name).from_pretrained(
-            name, output_loading_info=True
+            name, output_loading_info=True, dtype="float32", **settings
         )
     except Exception as error:  # The hub client and the weights reader raise unrelated types.
         raise InputError(
             f"Cannot load the model {name}: {str(error).strip().partition(chr(10))[0]}",
             "Check the network connection and the free disk space, then run the command again."
-            " If a download was damaged, delete the model from the Hugging Face cache. Without a"
-            f" network, give a folder with a copy of the model as {option}.",
+            " If a download was damaged, delete the model from the Hugging Face cache.",
         ) from error
     if report["missing_keys"]:
-        raise InputError(
-            f"{name} is not a complete {class_name}.", f"Omit {option} to use the default model."
-        )
+        raise InputError(f"{name} is not a complete {class_name}.", "Name another model.")
     return model

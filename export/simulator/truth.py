@@ -8,7 +8,7 @@ import numpy as np
 
 from export.simulator.meshes import F32
 from export.simulator.render import CameraView, Renderer
-from fieldcam.types import BoolMask, FloatMap, Floats, Mask
+from fieldcam.types import BoolMask, Ellipse, FloatMap, Floats, Mask
 from fieldcam.types.results import SpanPx
 
 SAME_PX = 0.5
@@ -38,8 +38,15 @@ class TrueFruitlet:
     """The area of the whole silhouette, including any part outside the image."""
     skin_area_px: int
     """The area of `visible` in which the calyx does not hide the body."""
-    edges_px: SpanPx
-    """The ends of the silhouette's minor axis, which an exact operator would mark."""
+    outline: Ellipse
+    """The exact shape of `whole`."""
+
+    @property
+    def edges_px(self) -> SpanPx:
+        """The ends of the silhouette's minor axis, which an exact operator would mark."""
+        (x, y), angle_rad = self.outline.center_px, self.outline.angle_rad - math.pi / 2
+        dx, dy = (self.outline.minor_px / 2 * each(angle_rad) for each in (math.cos, math.sin))
+        return x - dx, y - dy, x + dx, y + dy
 
     @property
     def range_mm(self) -> float:
@@ -150,17 +157,15 @@ def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, 
                 whole=whole,
                 whole_area_px=round(float(cv2.contourArea(outline))),
                 skin_area_px=int((window & view.is_skin[in_view]).sum()),
-                edges_px=_find_edges_px(outline),
+                outline=_fit_ellipse(outline),
             )
         )
     return tuple(known)
 
 
-def _find_edges_px(outline: F32) -> SpanPx:
-    """Return the ends of the minor axis of an elliptical (N, 2) outline."""
-    (x, y), (minor_px, _), degrees = cv2.fitEllipse(outline)
-    dx, dy = (minor_px / 2 * each(math.radians(degrees)) for each in (math.cos, math.sin))
-    return x - dx, y - dy, x + dx, y + dy
+def _fit_ellipse(outline: F32) -> Ellipse:
+    center_px, (minor_px, major_px), degrees = cv2.fitEllipse(outline)
+    return Ellipse((center_px[0], center_px[1]), major_px, minor_px, math.radians(degrees + 90))
 
 
 def _fill_polygon(outline: F32, view: CameraView) -> Mask | None:

@@ -7,19 +7,21 @@ import sys
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import numpy as np
-import torch
 from platformdirs import user_cache_path
 
 from export.common import format_comparison, split_fold
 from export.convert.segmentation import BUNDLED_WEIGHTS, export_network
-from export.data.segmentation.clusters import ClusterPhoto, cut_cluster, make_cluster_source
-from export.data.segmentation.dataset import compute_fingerprint, record_seen
-from export.models.mask_rcnn import FruitletMaskRCNN, load_weights
+from export.data.segmentation.bank import Bank, Source
+from export.data.segmentation.clusters import cut_cluster
+from export.data.segmentation.windows import Window
+from export.models.backbone import load_features
+from export.train.detector import train_detector
+from export.train.loop import choose_device, compute_fingerprint
+from export.train.recipe import Schedule
+from export.train.segmentation import load_start
 from export.train.segmentation_metrics import score_segmenter, score_windows
-from export.train.segmentation_trainer import Schedule, cache_crops, train_detector
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.text import format_count
@@ -29,9 +31,7 @@ from fieldcam.season.queries.images import load_rectified_pair
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import open_read_only
-from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
-    BACKBONE_PATH,
     NetworkRole,
     Origin,
     SegmentationModel,
@@ -39,6 +39,7 @@ from fieldcam.vision.model_registry import (
     find_models,
     models_folder,
     set_custom_entry,
+    verify_model,
 )
 from fieldcam.vision.segmentation import Segmenter
 
@@ -47,15 +48,13 @@ FOLDS = 4
 MIN_CLUSTERS = 12
 MIN_GAIN = 2
 """The new network must avoid this many errors, because one fewer may be chance."""
-CROPS_PER_PHOTO, MAX_CROPS = 15, 1000
-RATE = 3e-4
 PREVIOUS_NAME = "before-adapt.json"
 """The file that holds the replaced network's manifest entry, or null for the bundled network."""
 PENDING_NAME = "reprocess-pending"
 """A file that exists from a change of the network until the stored photos are analyzed with it."""
 
 
-def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
+def load_clusters(data: Path) -> dict[str, list[Window]]:
     """Return the usable accepted photos of each cluster, reporting unreadable ones on stderr."""
     clusters = defaultdict(list)
     with open_read_only(data) as store:
@@ -78,7 +77,7 @@ def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
     return clusters
 
 
-def _load_photo(season: StoredSeason, capture: Capture) -> ClusterPhoto | None:
+def _load_photo(season: StoredSeason, capture: Capture) -> Window | None:
     """Return a capture's cluster as the operator left it, or None if its labels are incomplete."""
     reviewed = load_reviewed_capture(season, capture)
     view = season.load_view(capture)
@@ -100,22 +99,7 @@ def _load_photo(season: StoredSeason, capture: Capture) -> ClusterPhoto | None:
     )
 
 
-def fit_detector(
-    start: Path, photos: Sequence[ClusterPhoto], schedule: Schedule, backbone: Backbone, work: Path
-) -> tuple[FruitletMaskRCNN, dict[str, Any]]:
-    """Return the weights `start` with their detector trained on photos, and their new metadata.
-
-    The features and checkpoints are kept in the folder `work`.
-    """
-    source = make_cluster_source(photos)
-    crops = cache_crops(source, min(CROPS_PER_PHOTO * len(photos), MAX_CROPS), backbone, work)
-    model, metadata = load_weights(start)
-    train_detector(model, [(crops, 1.0)], schedule, work)
-    is_bundled = start == BUNDLED_WEIGHTS
-    return model, record_seen(metadata, "detector", [source]) | {"has_bundled_masks": is_bundled}
-
-
-def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> None:
+def adapt(data: Path, start: Path | None, schedule: Schedule) -> None:
     """Train and test a detector on a data folder's photos, and install it if it is better.
 
     Raises:
@@ -123,6 +107,7 @@ def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> N
             network but `start` does not name its weights.
     """
     current = find_models(data).segmentation
+    verify_model(current)
     is_custom = current.origin is Origin.USER and not current.metadata.get("has_bundled_masks")
     if is_custom and start is None:
         raise InputError(
@@ -143,15 +128,13 @@ def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> N
     sys.stderr.write(
         f"Training on {format_count(len(train), 'photo')}, with {len(held_out)} held out.\n"
     )
-    torch.set_num_threads(threads)
-    start = start or BUNDLED_WEIGHTS
-    backbone = Backbone.from_file(BACKBONE_PATH, threads)
-    run = compute_fingerprint([make_cluster_source(train).fingerprint, start, schedule])
-    work = user_cache_path("fieldcam") / "adapt" / run
-    model, metadata = fit_detector(start, train, schedule, backbone, work)
-    windows = [each.window for each in held_out]
-    before = score_segmenter(Segmenter.from_model(current), windows)
-    after = score_windows(model, backbone, windows)
+    model, metadata = load_start(start or BUNDLED_WEIGHTS)
+    metadata["has_bundled_masks"] = start is None
+    bank = Bank.load([Source(train)], choose_device())
+    work = user_cache_path("fieldcam") / "adapt" / compute_fingerprint([bank.checksum])
+    train_detector(model.detector, load_features(), bank, schedule, work)
+    before = score_segmenter(Segmenter.from_model(current), held_out)
+    after = score_windows(model, metadata, held_out)
     sys.stdout.write(format_comparison("photos", before.by_label, after.by_label))
     sys.stdout.write(f"Missed and false fruitlets: {before.errors} before, {after.errors} after.\n")
     if after.errors <= before.errors - MIN_GAIN:
@@ -189,9 +172,7 @@ def undo(data: Path) -> None:
     sys.stdout.write("The previous network is in use again.\n")
 
 
-def update_network(
-    data: Path, start: Path | None, schedule: Schedule, threads: int, *, is_undo: bool
-) -> None:
+def update_network(data: Path, start: Path | None, schedule: Schedule, *, is_undo: bool) -> None:
     """Adapt the network or undo that, and analyze the stored photos again if it changed.
 
     Raises:
@@ -201,7 +182,7 @@ def update_network(
     if is_undo and (not pending.exists() or (pending.parent / PREVIOUS_NAME).exists()):
         undo(data)
     elif not pending.exists():
-        adapt(data, start, schedule, threads)
+        adapt(data, start, schedule)
     if pending.exists():
         if run_fieldcam(["--data", str(data), "reprocess", "--use"]):
             raise StorageError(

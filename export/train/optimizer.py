@@ -1,9 +1,9 @@
-"""The optimizer and weight-averaging utilities shared by the networks."""
+"""The optimizer of all networks."""
 
 import math
 
 import torch
-from torch import Tensor, nn
+from torch import Tensor
 from torch.optim import AdamW
 
 MOMENTUM = 0.95
@@ -43,7 +43,9 @@ class Muon(AdamW):
 
 
 def _is_matrix(weights: Tensor) -> bool:
-    return weights.ndim > 1 and min(len(weights), weights[0].numel()) >= MIN_MATRIX_SIDE
+    """Return whether weights mix their inputs, which those of a depthwise convolution do not."""
+    is_mixing = weights.ndim > 1 and weights.shape[1] > 1
+    return is_mixing and min(len(weights), weights[0].numel()) >= MIN_MATRIX_SIDE
 
 
 def orthogonalize(matrix: Tensor) -> Tensor:
@@ -59,22 +61,3 @@ def orthogonalize(matrix: Tensor) -> Tensor:
         gram = matrix @ matrix.T
         matrix = first * matrix + (third * gram + fifth * gram @ gram) @ matrix
     return matrix
-
-
-def freeze_batch_norms(model: nn.Module) -> None:
-    """Freeze the running statistics of all batch normalization layers."""
-    for part in model.modules():
-        if isinstance(part, nn.BatchNorm2d):
-            part.eval()
-
-
-@torch.no_grad()
-def update_average(average: nn.Module, model: nn.Module, updates: int, decay: float) -> None:
-    """Update the exponential moving average of the weights, with a lower decay at first."""
-    effective_decay = min(decay, (1 + updates) / (10 + updates))
-    current = model.state_dict()
-    for name, kept in average.state_dict().items():
-        if kept.is_floating_point():
-            kept.lerp_(current[name], 1 - effective_decay)
-        else:
-            kept.copy_(current[name])

@@ -1,6 +1,6 @@
 """Precision, recall and mask quality of a network in training, as fieldcam would run it."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from statistics import median
 from typing import Any
@@ -10,12 +10,11 @@ import numpy.typing as npt
 import torch
 
 from export.convert.segmentation import SCORE_THRESHOLD, FruitletGraph
-from export.data.segmentation.crops import Window, get_all_boxes
+from export.data.segmentation.windows import Window, get_all_boxes
 from export.evaluate.boxes import BoxScore, score_boxes, total
-from export.models.detector import overlaps_ignored
+from export.models.detector_loss import Targets, match_boxes
 from export.models.mask_rcnn import FruitletMaskRCNN
 from fieldcam.types import Region
-from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.onnx_session import Arrays
 from fieldcam.vision.segmentation import Segmenter
 
@@ -63,27 +62,31 @@ class TorchNetwork:
 
 
 def score_windows(
-    model: FruitletMaskRCNN, backbone: Backbone, windows: Iterable[Window | None]
+    model: FruitletMaskRCNN, metadata: Mapping[str, Any], windows: Iterable[Window]
 ) -> Scores:
-    """Score a model on windows. Entries that are None stand for unreadable images."""
-    network = TorchNetwork(FruitletGraph(model))
-    return score_segmenter(Segmenter(network, SCORE_THRESHOLD, backbone=backbone), windows)
+    """Score a model at the threshold in its metadata."""
+    graph = FruitletGraph(model)
+    threshold = metadata.get("score_threshold", SCORE_THRESHOLD)
+    segmenter = Segmenter(TorchNetwork(graph), threshold, backbone=graph.backbone)
+    return score_segmenter(segmenter, windows)
 
 
-def score_segmenter(segmenter: Segmenter, windows: Iterable[Window | None]) -> Scores:
+def score_segmenter(segmenter: Segmenter, windows: Iterable[Window]) -> Scores:
     """Score any network on windows, disregarding detections in their ignore regions."""
     scores = []
     mask_ious = []
-    for window in filter(None, windows):
+    for window in windows:
         found = segmenter.segment(window.image).instances
         boxes = torch.tensor([each.box_px for each in found]).reshape(-1, 4)
-        is_unknown = overlaps_ignored(boxes, torch.from_numpy(window.unknown))
+        unknown = torch.from_numpy(window.unknown)[None]
+        ignored = Targets(unknown, -torch.ones(unknown.shape[:2]), torch.zeros(1))
+        is_unknown = match_boxes(boxes[None], ignored)[1][0]
         scores.append(
             score_boxes(boxes[~is_unknown].tolist(), get_all_boxes(window).tolist(), MIN_IOU)
         )
         whole = Region.whole(*window.labels.shape[::-1])
         masks = [each.visible.crop_to(whole) for each in found]
-        for label in range(1, len(window.whole) + 1):
+        for label in range(1, len(window.cores) + 1):
             true = window.labels == label
             best = max((np.sum(true & each) / np.sum(true | each) for each in masks), default=0.0)
             if best >= MIN_IOU:

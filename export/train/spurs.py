@@ -1,11 +1,13 @@
 """Render, train, validate and convert the spur network."""
 
 import sys
+import zlib
 from collections.abc import Sequence
 from io import BytesIO
 from pathlib import Path
 
 import cv2
+import msgspec
 import numpy as np
 import torch
 from torch import Tensor
@@ -16,8 +18,8 @@ from export.convert.stereo import OPSET
 from export.data.render_spurs import SpurWindow, load_scene, render_scene
 from export.data.spur_crops import add_balls, crop_foliage, crop_fruit, draw_crop, list_fruit
 from export.models.spurs import UNIT_MM, SpurNetwork
-from export.train.optimizer import Muon
-from export.train.resume import open_checkpoint, save_checkpoint
+from export.train.loop import choose_device, fit
+from export.train.recipe import Schedule, Spurs
 from fieldcam._util.atomic import write_durably
 from fieldcam.tracking.alignment import T_DEGREES_OF_FREEDOM
 from fieldcam.types import ImageU8
@@ -25,25 +27,20 @@ from fieldcam.vision.model_registry import SPURS_PATH
 from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.spurs import CROP_PX, SIGNATURE
 
-BATCH = 64
-RATE, WEIGHT_DECAY, WARMUP_STEPS = 4e-3, 0.1, 50
 SD_WEIGHT = 0.15
 """The weight of the stated errors in the loss, beside that of the offsets."""
 VALIDATION_EVERY = 16
 """One scene in this many is held out."""
-CHECKPOINT_STEPS = 250
 SD_95 = 3.2
 """A Student's t in two dimensions has 95% of its errors within this multiple of its scale."""
 Fruit = Sequence[tuple[SpurWindow, int]]
 
 
-def train_network(
-    out: Path, cache: Path, scenes: int, steps: int, seed: int, threads: int, is_bfloat16: bool
-) -> None:
-    """Implement `python -m export train-spurs`."""
-    paths = [cache / "windows" / f"{index}.npz" for index in range(scenes)]
+def train_spurs(recipe: Spurs, windows: Path, checkpoints: Path, out: Path) -> None:
+    """Render the scenes that the folder `windows` lacks, train, and write the network to `out`."""
+    paths = [windows / f"{index}.npz" for index in range(recipe.scenes)]
     missing = {index: path for index, path in enumerate(paths) if not path.exists()}
-    with open_process_pool(threads) as pool:
+    with open_process_pool(None) as pool:
         list(pool.map(render_scene, missing, missing.values()))
     held_out = paths[::VALIDATION_EVERY]
     validation = list_fruit([window for path in held_out for window in load_scene(path)])
@@ -53,10 +50,7 @@ def train_network(
     sys.stderr.write(f"Training on {len(training)} fruitlets.\n")
 
     cv2.setNumThreads(1)
-    torch.set_num_threads(threads)
-    network = _train(
-        training, cache / f"checkpoint-{scenes}-{steps}-{seed}.pt", steps, seed, is_bfloat16
-    )
+    network = _train(training, recipe.schedule, checkpoints)
     graph = BytesIO()
     torch.onnx.export(
         network.eval(),
@@ -70,42 +64,24 @@ def train_network(
     )
     path = out / SPURS_PATH.name
     write_durably(path, graph.getvalue())
-    update_manifest(path, path.stem, {"scenes": scenes, "steps": steps, "seed": seed})
+    update_manifest(path, path.stem, {"recipe": msgspec.to_builtins(recipe)})
     sys.stdout.write(validate(path, validation))
 
 
-def _train(fruit: Fruit, checkpoint: Path, steps: int, seed: int, is_bfloat16: bool) -> SpurNetwork:
-    """Train from the checkpoint, if there is one. Each step's batch depends only on the seed."""
-    torch.manual_seed(seed)
+def _train(fruit: Fruit, schedule: Schedule, folder: Path) -> SpurNetwork:
+    torch.manual_seed(schedule.seed)
     network = SpurNetwork()
-    optimizer = Muon(network.parameters(), RATE, weight_decay=WEIGHT_DECAY)
-    done = 0
-    if checkpoint.exists():
-        with open_checkpoint(checkpoint) as saved:
-            network.load_state_dict(saved["network"])
-            optimizer.load_state_dict(saved["optimizer"])
-            done = saved["step"]
-    losses = []
-    for step in range(done + 1, steps + 1):
-        rng = np.random.default_rng([seed, step])
-        chosen = [fruit[index] for index in rng.integers(len(fruit), size=BATCH).tolist()]
-        batch = [draw_crop(window, index, rng) for window, index in chosen]
-        crops = torch.from_numpy(np.stack([crop for crop, _ in batch])).permute(0, 3, 1, 2)
-        true_mm = torch.from_numpy(np.stack([offset_mm for _, offset_mm in batch]))
-        with torch.autocast("cpu", torch.bfloat16, enabled=is_bfloat16):
-            offsets_mm, sds_mm = network(crops.float())
-        loss = compute_loss(offsets_mm, sds_mm, true_mm)
-        for group in optimizer.param_groups:
-            group["lr"] = RATE * min(step / WARMUP_STEPS, 1.0, 1.5 * (1 - step / (steps + 1)))
-        optimizer.zero_grad()
-        loss.backward()  # type: ignore[no-untyped-call]
-        optimizer.step()
-        losses.append(loss.item())
-        if step % CHECKPOINT_STEPS == 0 or step == steps:
-            state = {"network": network.state_dict(), "optimizer": optimizer.state_dict()}
-            save_checkpoint({**state, "step": step}, checkpoint)
-            sys.stderr.write(f"Step {step} of {steps}: loss {np.mean(losses):.3f}\n")
-            losses = []
+
+    def compute_losses(step: int) -> dict[str, Tensor]:
+        rng = np.random.default_rng([schedule.seed, step])
+        chosen = [fruit[index] for index in rng.integers(len(fruit), size=schedule.batch).tolist()]
+        batch = zip(*(draw_crop(window, index, rng) for window, index in chosen), strict=True)
+        crops, true_mm = (torch.from_numpy(np.stack(each)).to(choose_device()) for each in batch)
+        offsets_mm, sds_mm = network(crops.permute(0, 3, 1, 2).float())
+        return {"offsets": compute_loss(offsets_mm, sds_mm, true_mm)}
+
+    data = [zlib.crc32(window.image.tobytes()) for window, index in fruit if index == 0]
+    fit("spurs", network, compute_losses, schedule, folder, data)
     return network
 
 

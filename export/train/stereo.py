@@ -1,36 +1,51 @@
-"""Train RAFT-Stereo on rendered pairs, as the bundled network was."""
+"""Training of RAFT-Stereo on rendered and synthetic pairs."""
 
+from collections.abc import Iterator
+from dataclasses import fields
 from pathlib import Path
 
-from export.data.segmentation.yolo import find_label_files, try_read_image
-from export.data.shards import check_shards
+import torch
+from torch import Tensor
+from torch.utils.data import DataLoader, Subset
+
+from export.data.stereo.dataset import StereoBatch, StereoBatches
 from export.models.raft import BUNDLED, RaftStereo
-from export.train.stereo_state import load_network
-from export.train.stereo_trainer import RenderedPairSource, StereoConfig, StereoTrainer
-from fieldcam.errors import InputError
+from export.train.loop import choose_device, fit
+from export.train.recipe import Schedule
+from export.train.stereo_loss import compute_stereo_losses
+from fieldcam._util.cores import count_usable_cores
+
+ITERATIONS = 4
+"""One more than in the field, so that the last one that is used does not overshoot."""
 
 
-def train_network(
-    config: StereoConfig, data: Path, drawn_share: float, photographs: Path | None, workers: int
-) -> None:
-    """Start or resume training on the shards in `data`, and write `stereo.safetensors`."""
-    network = load_network(config.start)[0] if config.start else RaftStereo(BUNDLED)
-    check_shards(data)
-    pairs = RenderedPairSource(
-        data,
-        config.seed,
-        config.iterations,
-        drawn_share,
-        _find_photos(photographs) if photographs else (),
-        workers,
+def train_stereo(data: StereoBatches, schedule: Schedule, folder: Path) -> RaftStereo:
+    """Train a new network, and return it."""
+    torch.manual_seed(schedule.seed)
+    network = RaftStereo(BUNDLED)
+    batches = None
+
+    def compute_losses(step: int) -> dict[str, Tensor]:
+        nonlocal batches
+        batches = batches or _load_batches(data, range(step, schedule.steps))
+        with torch.device("cpu"):
+            batch = next(batches)
+        moved = (getattr(batch, each.name).to(choose_device()) for each in fields(batch))
+        batch = StereoBatch(*moved)
+        prediction = network(batch.left.float(), batch.right.float(), ITERATIONS)
+        return compute_stereo_losses(prediction, batch)
+
+    fit("stereo", network, compute_losses, schedule, folder, data.describe())
+    return network
+
+
+def _load_batches(data: StereoBatches, steps: range) -> Iterator[StereoBatch]:
+    """Yield the batches of some steps. Other processes prepare them while a GPU trains."""
+    workers = count_usable_cores() - 1 if torch.cuda.is_available() else 0
+    yield from DataLoader(
+        Subset(data, steps),
+        batch_size=None,
+        num_workers=workers,
+        # A forked process would deadlock on thread pools that it does not inherit.
+        multiprocessing_context="spawn" if workers else None,
     )
-    StereoTrainer(config, pairs, network).train_until_stopped()
-
-
-def _find_photos(folder: Path) -> tuple[Path, ...]:
-    found = tuple(path for path in find_label_files(folder) if try_read_image(path) is not None)
-    if not found:
-        raise InputError(
-            f"No readable photos were found in {folder}.", "Photos must be in `images` folders."
-        )
-    return found

@@ -1,7 +1,6 @@
 """The supervised loss of the stereo network."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import torch
 import torch.nn.functional as nnf
@@ -20,25 +19,10 @@ FRUIT_WEIGHT = 10.0
 """The weight of fruitlet pixels, which are smooth, rare, and the only ones used for sizing."""
 FINE_PX = 0.5
 """Errors up to about this size, in input pixels, get extra weight."""
-CONFIDENCE_WEIGHT = 1.0
 MATCHING_WEIGHT = 0.3
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class StereoLoss:
-    """The scalar terms of the supervised loss."""
-
-    sequence: Tensor
-    confidence: Tensor
-    matching: Tensor
-
-    @property
-    def total(self) -> Tensor:
-        """The weighted sum of the terms."""
-        return self.sequence + CONFIDENCE_WEIGHT * self.confidence + MATCHING_WEIGHT * self.matching
-
-
-def compute_stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
+def compute_stereo_losses(prediction: StereoPrediction, batch: StereoBatch) -> dict[str, Tensor]:
     """Compute the sequence error and the confidence and matching cross-entropies.
 
     The confidence target is whether the estimate is correct, not whether the right camera sees the
@@ -58,7 +42,8 @@ def compute_stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> Ste
     correct = (batch.known & (error < CORRECT_PX)).float()
     each = nnf.binary_cross_entropy_with_logits(prediction.confidence, correct, reduction="none")
     confidence = (each * batch.decided).sum() / batch.decided.sum().clamp(min=1)
-    return StereoLoss(sequence, confidence, compute_matching_loss(prediction.volume, batch))
+    matching = MATCHING_WEIGHT * compute_matching_loss(prediction.volume, batch)
+    return {"sequence": sequence, "confidence": confidence, "matching": matching}
 
 
 def penalize_error(error_px: Tensor) -> Tensor:

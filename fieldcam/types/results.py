@@ -456,7 +456,7 @@ def scale_vector(vector: Vector, factor: float) -> Vector:
 
 @dataclass(frozen=True, slots=True)
 class Uncertainty:
-    """The error model of a diameter, fitted to true errors by `export.evaluate.tune_uncertainty`.
+    """The error model of a diameter, fitted to true errors by `export.train.calibration`.
 
     The components are independent. The outline's standard deviation alone is too small, because the
     errors of its points are correlated and the depth has an error too.

@@ -17,7 +17,6 @@ from export.models.mask_rcnn import load_weights, save_weights
 from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SHARP_MM
 from export.train import adapt
-from export.train.segmentation_trainer import Schedule
 from fieldcam.formats.images import write_png
 from fieldcam.season.commands.checks import open_list, store_list
 from fieldcam.season.commands.visit import OpenVisit
@@ -25,10 +24,8 @@ from fieldcam.season.queries.export import list_accepted_captures, load_reviewed
 from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import DetectionRef
 from fieldcam.ui.cli.main import main as fieldcam
-from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from fieldcam.vision.model_registry import (
-    BACKBONE_PATH,
     NetworkRole,
     Origin,
     add_model,
@@ -58,7 +55,6 @@ def walked(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def data(walked: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(adapt, "MIN_CLUSTERS", adapt.FOLDS)
-    monkeypatch.setattr(adapt, "MAX_CROPS", 8)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return Path(shutil.copytree(walked, tmp_path / "data"))
 
@@ -137,7 +133,7 @@ def test_missing_data_folder_is_reported_and_not_created(tmp_path: Path) -> None
 def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
     def load() -> list[int]:
         clusters = adapt.load_clusters(data).values()
-        return [photo.window.image.size for photos in clusters for photo in photos]
+        return [photo.image.size for photos in clusters for photo in photos]
 
     before = load()
     with open_store(data) as store:
@@ -165,8 +161,8 @@ def test_view_that_missed_a_listed_fruitlet_is_not_learned(data: Path) -> None:
         season = store.choose_season(None)
         capture = list_accepted_captures(season)[0]
         result = load_reviewed_capture(season, capture).result
-        missed = result.target[0]
-        others = tuple(each for each in result.fruitlets if each is not missed)
+        # Without unlisted detections, because the tracker could take one for the missed fruitlet.
+        others = result.target[1:]
         # The last visit has the same photo, in which the detector missed one fruitlet.
         visit = store.ensure_visit(season.block.id, capture.day + timedelta(days=1))
         key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
@@ -174,16 +170,21 @@ def test_view_that_missed_a_listed_fruitlet_is_not_learned(data: Path) -> None:
     assert count_photos() == before
 
 
-def test_the_detector_learns_and_the_mask_branch_stays(data: Path, tmp_path: Path) -> None:
+def test_the_detector_learns_and_the_mask_branch_stays(
+    data: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     model, metadata = load_weights(BUNDLED_WEIGHTS)
     with torch.no_grad():
         next(model.masks.parameters()).add_(0.25)
     save_weights(model, metadata, start := tmp_path / "own.safetensors")
-    photos = [each for photos in adapt.load_clusters(data).values() for each in photos]
-    backbone, schedule = Backbone.from_file(BACKBONE_PATH), Schedule(3, 1e-2, batch=2)
-    adapted, about = adapt.fit_detector(start, photos[:1], schedule, backbone, tmp_path)
+    scored = []
+    score = adapt.score_windows
+    monkeypatch.setattr(
+        adapt, "score_windows", lambda *given: scored.append(given) or score(*given)
+    )
+    assert run(data, "--start", str(start)) == 0
+    ((adapted, about, _),) = scored
     for part, is_same in (("masks", True), ("detector", False)):
         before, after = (getattr(each, part).parameters() for each in (model, adapted))
         assert all(map(torch.equal, before, after, strict=True)) == is_same
-    assert len(about["seen"]["detector"]) > len(metadata["seen"]["detector"])
-    assert len((tmp_path / "detector.jsonl").read_text().splitlines()) == 3
+    assert not about["has_bundled_masks"]

@@ -1,6 +1,7 @@
 """Loading custom labeled images, and training a first model on them."""
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -10,9 +11,9 @@ import pytest
 from pycocotools import mask as coco_mask
 
 from export.__main__ import main
-from export.data.segmentation import crops as windows
+from export.data.segmentation import windows
 from export.data.segmentation.coco import CocoSample
-from export.data.segmentation.labels import has_masks, load_labeled_images, split_images
+from export.data.segmentation.labels import load_labeled_images, split_images
 from export.evaluate.boxes import BoxScore
 from export.train.segmentation_metrics import Scores, score_segmenter
 from fieldcam.errors import InputError
@@ -74,7 +75,7 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
     assert (window.labels[20:50, 10:40] == 1).all() and (window.labels == 1).sum() == 900
     assert (window.labels[:, 50:52] == 2).all()
     assert window.boxes.tolist() == [[60, 60, 80, SIDE]]
-    assert window.unknown.tolist() == [[0, 0, 5, 5]] and not window.whole.any()
+    assert window.unknown.tolist() == [[0, 0, 5, 5]] and np.isnan(window.cores).all()
 
 
 @pytest.mark.parametrize(
@@ -179,8 +180,9 @@ def test_each_image_is_held_out_in_one_fold(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("cut", "whole"), [(0.0, True), (0.5, False)])
 def test_round_mask_counts_as_the_whole_fruitlet(cut: float, whole: bool) -> None:
     rows, columns = np.mgrid[:60, :60] - 30
-    seen = ((np.hypot(rows, columns) < 20) & (columns >= 40 * cut - 20)).astype(np.uint8) * 255
-    assert windows.infer_amodal_mask(seen).any() == whole
+    core = windows.fit_core((np.hypot(rows, columns) < 20) & (columns >= 40 * cut - 20))
+    expected = (30.5, 30.5, 20, 20) if whole else (np.nan,) * 4
+    assert core[:4] == pytest.approx(expected, abs=0.2, nan_ok=True)
 
 
 class SquareNetwork:
@@ -194,7 +196,7 @@ class SquareNetwork:
 def test_scores_count_boxes_and_compare_masks(tmp_path: Path) -> None:
     missed = label(segmentation=None, bbox=[60, 60, 10, 10])
     window = read(coco(tmp_path, label(), missed)).read()
-    scores = score_segmenter(Segmenter(SquareNetwork(), 0.5), [window, None])
+    scores = score_segmenter(Segmenter(SquareNetwork(), 0.5), [window])
     assert (scores.boxes, scores.errors) == (BoxScore(found=1, true=2, matched=1), 1)
     assert scores.mask_iou == pytest.approx(1.0, abs=0.01)
 
@@ -206,41 +208,19 @@ def test_fine_tuning_produces_an_installable_network_with_the_same_calibration(
     labels, out = yolo(tmp_path / "labels"), tmp_path / "out"
     if masked:
         labels = coco(tmp_path / "labels", label(), label(image_id=2))
-    small = ["--folds", "2", "--crops", "4", "--detector-steps", "2", "--mask-steps", "2"]
+    small = ["--folds", "2", "--batch", "2", "--detector-steps", "2", "--mask-steps", "2"]
     command = [str(labels), "--out", str(out), *small]
     assert (
         main(["train-segmentation", *command]) == 0
         and "fieldcam models add segmentation" in capsys.readouterr().out
     )
-    assert (out / "masks.pt").exists() == masked
+    assert any(out.glob("masks-*.pt")) == masked
     model = describe_model(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
     assert model.metadata["uncertainty"] == find_models().segmentation.metadata["uncertainty"]
-    assert main(["train-segmentation", *command, "--fold", "2"]) == 2
-    assert "different run" in capsys.readouterr().err
     trained = (out / "model.safetensors").read_bytes()
-    assert (
-        main(["train-segmentation", *command]) == 0
-        and (out / "model.safetensors").read_bytes() == trained
-    )
-
-
-def test_run_without_images_is_rejected(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
-    assert main(["train-segmentation", "--out", str(tmp_path / "out")]) == 2
-    assert "No training data" in capsys.readouterr().err and not (tmp_path / "out").exists()
-
-
-def test_fresh_network_cannot_train_on_boxes_alone(
-    capsys: pytest.CaptureFixture[str], tmp_path: Path
-) -> None:
-    labels = yolo(tmp_path)
-    assert (
-        main(
-            ["train-segmentation", str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]
-        )
-        == 2
-    )
-    assert "needs masks" in capsys.readouterr().err
-    assert not (tmp_path / "out").exists() and has_masks(load_labeled_images(labels)[0]) is False
+    moved = shutil.copytree(labels, tmp_path / "moved")
+    assert main(["train-segmentation", str(moved), "--out", str(moved / "out"), *small]) == 0
+    assert (moved / "out/model.safetensors").read_bytes() == trained
 
 
 @pytest.mark.parametrize(
@@ -294,13 +274,12 @@ def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> N
         load_labeled_images(coco(tmp_path, label(), label(image_id=2)))
 
 
-@pytest.mark.parametrize("expected", ["--device=none", "--threads=0", "--rate=-1", "--seed=-1"])
+@pytest.mark.parametrize("expected", ["--batch=0", "--rate=-1", "--seed=-1"])
 def test_invalid_numbers_are_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, expected: str
 ) -> None:
-    for command in (["train-segmentation"], ["train-stereo", "--data", str(tmp_path)]):
-        assert main([*command, "--out", str(tmp_path), "--rate", "5e-4", expected]) == 2
-        assert expected.partition("=")[0] in capsys.readouterr().err
+    assert main(["train-segmentation", str(tmp_path), "--out", str(tmp_path), expected]) == 2
+    assert expected.partition("=")[0] in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

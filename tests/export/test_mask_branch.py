@@ -8,7 +8,7 @@ from export.models.mask_branch import MaskBranch, MaskShape, compute_width_loss
 pytestmark = pytest.mark.export
 
 CELLS = 56
-WINDOW = [torch.tensor([[4.0, 4.0, 60.0, 60.0]])]
+WINDOW = torch.tensor([[0.0, 4.0, 4.0, 60.0, 60.0]])
 
 
 def _disc_logits(radius: torch.Tensor) -> torch.Tensor:

@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 
 from export.data import randomization
-from export.data.render_windows import render_close_up, render_scene_windows, render_stereo_window
+from export.data.render_windows import RenderSet, read_window, render_scene_windows, write_scene
+from export.data.segmentation.windows import Part
 from export.simulator.meshes import MeshPart
 from export.simulator.render import SceneLight
 
@@ -56,14 +57,20 @@ def test_sunlight_reaches_areas_that_the_flash_does_not() -> None:
 
 
 def test_out_of_distribution_window_has_ground_truth() -> None:
-    window = next(render_scene_windows(500_003, True, render_stereo_window))
+    window = next(render_scene_windows(RenderSet(0, 1, randomized=True, stereo=True), 500_003))
     assert window["left"].shape == window["right"].shape == (448, 448, 3)
-    assert set(np.unique(window["labels"])) <= set(range(len(window["whole"]) + 1))
+    assert set(np.unique(window["labels"])) <= set(range(len(window["cores"]) + 1))
 
 
-def test_close_up_fruit_lies_within_its_amodal_outline() -> None:
-    window = next(render_scene_windows(500_003, True, render_close_up))
-    labels, whole = window["labels"], np.unpackbits(window["whole"], axis=-1).astype(bool)
-    assert window["left"].shape == (*labels.shape, 3) == (352, 352, 3)
-    assert labels.any()
-    assert all(outline[labels == k].all() for k, outline in enumerate(whole, 1))
+def test_close_up_fruit_lies_within_its_core(tmp_path) -> None:
+    kind = RenderSet(0, 1, randomized=True)
+    write_scene(kind, 500_003, tmp_path)
+    window = read_window(kind.list_files(tmp_path, 500_003)[0])
+    assert window.image.shape == (*window.labels.shape, 3) == (352, 352, 3)
+    reaches = []
+    for number, (x, y, long_px, short_px, angle) in enumerate(window.cores, 1):
+        rows, columns = np.nonzero(window.labels == number)
+        turned = (columns + 0.5 - x + 1j * (rows + 0.5 - y)) * np.exp(-1j * angle)
+        reaches.append(np.hypot(turned.real / long_px, turned.imag / short_px).max())
+    assert max(reaches) == pytest.approx(1, abs=0.01)
+    assert not window.labels[window.parts == Part.BACKDROP].any()

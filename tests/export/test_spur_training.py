@@ -1,6 +1,7 @@
 """The spur network's crops have the right offsets, and its training is seeded and resumes."""
 
 import json
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from hashlib import sha256
 from pathlib import Path
@@ -9,10 +10,10 @@ import cv2
 import numpy as np
 import pytest
 
-from export.__main__ import main
 from export.data.render_spurs import SpurWindow
 from export.data.spur_crops import PX_PER_MM, crop_fruit
 from export.train import spurs
+from export.train.recipe import Schedule, Spurs
 from fieldcam.vision.spurs import CROP_PX
 
 pytestmark = pytest.mark.export
@@ -33,27 +34,24 @@ def test_offset_leads_to_the_spur_in_every_random_crop() -> None:
 def test_interrupted_training_gives_the_same_network(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def train(name: str) -> int:
-        options = "--scenes", "2", "--steps", "4", "--threads", "1"
-        return main(["train-spurs", "--out", str(tmp_path / name), "--cache", str(cache), *options])
+    def train(name: str) -> None:
+        recipe = Spurs(scenes=2, schedule=Schedule(4, 4e-3, 8, 1))
+        spurs.train_spurs(recipe, tmp_path / "windows", tmp_path / name, tmp_path / name)
 
     def stop_at_the_third_step(*given: object) -> object:
         calls.append(given)
         if len(calls) == 3:
-            raise KeyboardInterrupt
+            signal.raise_signal(signal.SIGINT)
         return compute_loss(*given)
 
-    cache = tmp_path / "cache"
     calls: list[object] = []
     compute_loss = spurs.compute_loss
     monkeypatch.setattr(spurs, "open_process_pool", ThreadPoolExecutor)
-    assert train("whole") == 0
-    (checkpoint,) = cache.glob("*.pt")
-    checkpoint.unlink()
-    monkeypatch.setattr(spurs, "CHECKPOINT_STEPS", 2)
+    train("whole")
     monkeypatch.setattr(spurs, "compute_loss", stop_at_the_third_step)
-    assert train("resumed") != 0
-    assert train("resumed") == 0
-    assert len(calls) == 5
+    with pytest.raises(KeyboardInterrupt):
+        train("resumed")
+    train("resumed")
+    assert len(calls) == 4
     entry = json.loads((tmp_path / "resumed/manifest.json").read_text())["spurs"]
     assert entry["sha256"] == sha256((tmp_path / "whole/spurs.onnx").read_bytes()).hexdigest()

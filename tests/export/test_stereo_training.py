@@ -1,39 +1,27 @@
-"""A small stereo network trains, stops, resumes and exports to a matching graph."""
-
-from __future__ import annotations
+"""A small stereo network trains, resumes and exports to a matching graph."""
 
 import json
+import signal
 from dataclasses import replace
 from functools import partial
 from hashlib import sha256
-from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
 import torch
 from tiny_stereo import TINY
 
-from export.__main__ import main
 from export.convert import stereo as conversion
 from export.convert.manifest import update_manifest
 from export.data.stereo import dataset as data
+from export.data.stereo.dataset import StereoBatch
 from export.data.stereo.samples import StereoSample
 from export.data.stereo.scenes import LayeredScenes
-from export.models import checkpoints as weights
 from export.models import raft
-from export.train import stereo as command
+from export.train import stereo as training
 from export.train import stereo_loss as losses
-from export.train import stereo_state as states
-from export.train import stereo_trainer as rendered
-from export.train import stereo_trainer as training
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from export.data.stereo.dataset import StereoBatch
-
+from export.train.recipe import Schedule
 
 pytestmark = pytest.mark.export
 
@@ -85,7 +73,7 @@ def test_confidence_target_is_correctness_not_visibility() -> None:
     sure = torch.where(off == 6.0, 9.0, -9.0)
     volume = torch.zeros(1, 16, 16, 16)
     reported = [
-        float(losses.compute_stereo_loss(raft.StereoPrediction([off], c, volume), batch).confidence)
+        losses.compute_stereo_losses(raft.StereoPrediction([off], c, volume), batch)["confidence"]
         for c in (sure, -sure)
     ]
     assert reported[0] < 0.01 < 5 < reported[1]
@@ -98,114 +86,45 @@ def test_small_error_has_a_larger_gradient_than_a_large_one() -> None:
     assert errors.grad.tolist() == pytest.approx([3.0, -3.0, 1.0], abs=0.05)
 
 
-def test_a_few_steps_lower_the_loss() -> None:
-    state = states.TrainingState(raft.RaftStereo(TINY), 4e-3, 0)
-    state.set_rate(0.03)
-    batch = _batch()
-    totals = [float(training.train_step(state, batch, 3).total) for _ in range(16)]
-    assert np.mean(totals[-3:]) < 0.8 * np.mean(totals[:3])
-
-
-def test_learning_rate_warms_up_then_decays() -> None:
-    state = states.TrainingState(raft.RaftStereo(TINY), 1.0, 0)
-    rates = [state.set_rate(fraction) for fraction in (0.0, 0.03, 0.5, 1.0, 1.7)]
-    assert rates == pytest.approx([0.1, 1.0, 0.52, 0.02, 0.02], abs=0.03)
-
-
-def test_resumed_run_matches_an_uninterrupted_run(tmp_path: Path) -> None:
-    batch = _batch()
-    whole = states.TrainingState(raft.RaftStereo(TINY), 1e-3, 0)
-    for _ in range(2):
-        training.train_step(whole, batch, 2)
-        whole.progress.batches += 1
-    whole.save(tmp_path / "stereo.pt")
-    resumed = states.TrainingState(raft.RaftStereo(TINY), 1e-3, 99)
-    resumed.restore(tmp_path / "stereo.pt")
-    assert resumed.progress == whole.progress
-    for state in (whole, resumed):
-        training.train_step(state, batch, 2)
-    for name, value in whole.average.state_dict().items():
-        assert torch.allclose(value, resumed.average.state_dict()[name], atol=1e-6), name
-    assert [path.name for path in tmp_path.iterdir()] == ["stereo.pt"]
-
-
 @pytest.fixture
-def common(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Command-line options for training a tiny network."""
-    monkeypatch.setattr(command, "BUNDLED", TINY)
-    monkeypatch.setattr(data, "SHAPES", ((1, 64),))
+def pairs(monkeypatch: pytest.MonkeyPatch) -> data.StereoBatches:
+    monkeypatch.setattr(training, "BUNDLED", TINY)
+    monkeypatch.setattr(data, "SIDES_PX", (64,))
     monkeypatch.setattr(data, "LayeredScenes", partial(LayeredScenes, textures=1))
-    monkeypatch.setattr(rendered, "drawn_batches", lambda _: data.drawn_batches(1, 64))
-    # Every step takes ten seconds on this clock.
-    monkeypatch.setattr(training, "monotonic", count(0.0, 10.0).__next__)
-    (tmp_path / "train").mkdir()
-    common = ["--data", str(tmp_path), "--out", str(tmp_path), "--start", "fresh"]
-    return [*common, "--workers", "0", "--threads", "1"]
+    return data.StereoBatches([], [], 1.0, 1, 0)
 
 
-def test_failed_weight_write_is_retried(tmp_path: Path, common: list[str]) -> None:
-    blocked = tmp_path / "stereo.safetensors"
-    blocked.mkdir()
-    assert main(["train-stereo", *common, "--minutes", "0.2"]) != 0
-    blocked.rmdir()
-    assert main(["train-stereo", *common, "--minutes", "0.2"]) == 0
-    assert states.load_network(blocked)[1]["recipe"]["batches"] == 2
-
-
-@pytest.mark.parametrize("option", ["--data", "--photographs"])
-def test_mistyped_folder_is_reported(
-    common: list[str], option: str, capsys: pytest.CaptureFixture[str]
+def test_a_few_steps_lower_the_loss(
+    pairs: data.StereoBatches, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert main(["train-stereo", *common, option, "nowhere"]) != 0
-    assert "nowhere" in capsys.readouterr().err
+    batch = _batch()
+    monkeypatch.setattr(data.StereoBatches, "__getitem__", lambda *_: batch)
+    errors = []
+    for steps in (1, 30):
+        network = training.train_stereo(pairs, Schedule(steps, 4e-3, 1, 0), tmp_path).train()
+        prediction = network(batch.left.float(), batch.right.float(), 3)
+        errors.append(losses.compute_stereo_losses(prediction, batch)["sequence"])
+    assert errors[1] < 0.8 * errors[0]
 
 
-def test_truncated_window_is_reported_once(
-    tmp_path: Path, common: list[str], capsys: pytest.CaptureFixture[str]
+def test_seed_decides_the_network_also_after_an_interruption(
+    pairs: data.StereoBatches, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (tmp_path / "train/1.npz").write_bytes(b"PK\x03\x04")
-    assert main(["train-stereo", *common, "--minutes", "0.2", "--drawn-share", "0"]) == 0
-    assert capsys.readouterr().err.count("1.npz: the file is truncated") == 1
+    def train(name: str, seed: int) -> list[torch.Tensor]:
+        torch.seed()
+        network = training.train_stereo(pairs, Schedule(3, 1e-3, 1, seed), tmp_path / name)
+        return list(network.state_dict().values())
 
+    def interrupt(*given: object) -> object:
+        signal.raise_signal(signal.SIGINT)
+        return losses.compute_stereo_losses(*given)
 
-def test_command_trains_resumes_and_logs(tmp_path: Path, common: list[str]) -> None:
-    assert main(["train-stereo", *common, "--minutes", "0.5"]) == 0
-    assert main(["train-stereo", *common, "--minutes", "1"]) == 0
-    lines = [json.loads(line) for line in (tmp_path / "stereo.jsonl").read_text().splitlines()]
-    reports = [line for line in lines if "drawn_epe_px" in line]
-    assert [report["batches"] for report in reports] == [3, 6]
-    assert "recipe" in states.load_network(tmp_path / "stereo.safetensors")[1]
-
-
-def test_run_can_start_from_earlier_weights(tmp_path: Path) -> None:
-    network = raft.RaftStereo(TINY)
-    states.save_network(network, {"seed": 7}, tmp_path / "start.safetensors")
-    again, about = states.load_network(tmp_path / "start.safetensors")
-    assert about == {"seed": 7}
-    state = states.TrainingState(again, 1e-3, 0)
-    before = {k: v.clone() for k, v in state.model.named_buffers()}
-    training.train_step(state, _batch(), 2, fixed_norms=True, bfloat16=True)
-    assert all(torch.equal(v, before[k]) for k, v in state.model.named_buffers())
-    assert any(
-        not torch.equal(v, network.state_dict()[k]) for k, v in state.model.state_dict().items()
-    )
-
-
-@pytest.mark.parametrize("content", [b"", b"no weights", b"\x08\0\0\0\0\0\0\0{}      "])
-def test_invalid_weights_give_a_one_line_error(tmp_path: Path, content: bytes) -> None:
-    path = tmp_path / "x.safetensors"
-    path.write_bytes(content)
-    with pytest.raises(
-        weights.WeightsError, match=r"x\.safetensors is not a fieldcam weights file"
-    ):
-        states.load_network(path)
-
-
-def test_mismatched_weights_give_a_one_line_error(tmp_path: Path) -> None:
-    path = tmp_path / "x.safetensors"
-    weights.save_tensors(torch.nn.Linear(2, 2), TINY.as_dict(), {}, path)
-    with pytest.raises(weights.WeightsError, match="does not contain RAFT-Stereo"):
-        states.load_network(path)
+    whole = train("whole", 1)
+    with monkeypatch.context() as stopping, pytest.raises(KeyboardInterrupt):
+        stopping.setattr(training, "compute_stereo_losses", interrupt)
+        train("resumed", 1)
+    assert all(map(torch.equal, train("resumed", 1), whole, strict=True))
+    assert not all(map(torch.equal, train("resumed", 2), whole, strict=True))
 
 
 def test_graph_agrees_with_its_network_at_any_size(tmp_path: Path) -> None:
@@ -223,43 +142,3 @@ def test_graph_agrees_with_its_network_at_any_size(tmp_path: Path) -> None:
     assert manifest["segmentation"] == {"file": "s.onnx"}
     assert manifest["stereo"]["sha256"] == sha256(path.read_bytes()).hexdigest()
     assert (manifest["stereo"]["multiple"], manifest["stereo"]["search_px"]) == (16, 32)
-
-
-class Flat:
-    """A source that repeats one pair, so validation stops improving after the second run."""
-
-    def __init__(self, stop: Callable[[], None] | None = None) -> None:
-        self.judged = iter([3.0, 2.0, *[2.5] * 9])
-        self.stop = stop
-
-    def batches(self, first: int) -> Iterator[StereoBatch]:
-        for number in count(first):
-            if self.stop is not None and number == 2:
-                self.stop()
-            yield _batch()
-
-    def validate(self, model: object) -> training.Validation:
-        return training.Validation({}, next(self.judged))
-
-    def to_metadata(self) -> dict[str, str]:
-        return {}
-
-
-def test_a_stopped_run_leaves_a_checkpoint(tmp_path: Path) -> None:
-    pairs = Flat()
-    run = training.StereoTrainer(training.StereoConfig(tmp_path), pairs, raft.RaftStereo(TINY))
-    pairs.stop = run.stop
-    run.train()
-    assert not run.finished and not run.weights.exists()
-    again = states.TrainingState(raft.RaftStereo(TINY), 1e-3, 1)
-    again.restore(run.checkpoint)
-    assert again.progress.batches == 3
-
-
-def test_the_best_weights_are_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(training, "monotonic", count(0.0, 15.0).__next__)
-    recipe = training.StereoConfig(tmp_path, minutes=1, measure_every_s=0.0)
-    run = training.StereoTrainer(recipe, Flat(), raft.RaftStereo(TINY))
-    run.train()
-    assert run.finished and run.state.progress.batches == 4
-    assert states.load_network(run.weights)[1]["recipe"]["batches"] == 2

@@ -7,7 +7,6 @@ import cv2
 import numpy as np
 import pytest
 
-from export.data.shards import list_shards
 from export.data.stereo import dataset as data
 from export.data.stereo import samples as augment
 from export.data.stereo import samples as sample
@@ -156,15 +155,12 @@ def test_augmentation_keeps_truth_and_only_adds_occlusion() -> None:
         assert not (changed.seen & ~pair.seen).any()
 
 
-def test_batches_repeat_for_a_seed_and_see_new_windows(
+def test_batches_repeat_for_a_seed_wherever_their_files_are(
     tmp_path: Path, plane: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(data, "LayeredScenes", partial(scenes.LayeredScenes, textures=1))
-    folder = tmp_path / "train"
-    folder.mkdir()
-    first = data.StereoBatches(folder, 3, 0.0)[0]
-    again = data.StereoBatches(folder, 3, 0.0)[0]
-    assert first.left.equal(again.left)
-    assert list_shards(folder) == []
-    plane.rename(folder / "7.npz")
-    assert list_shards(folder) == [folder / "7.npz"]
+    monkeypatch.setattr(data, "SIDES_PX", (48,))  # The window is too small for the usual crops.
+    first = data.StereoBatches([plane], [], 0.0, 2, 3)
+    left, description = first[5].left, first.describe()
+    moved = data.StereoBatches([plane.rename(tmp_path / "other.npz")], [], 0.0, 2, 3)
+    assert moved[5].left.equal(left) and moved.describe() == description

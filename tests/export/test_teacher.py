@@ -11,8 +11,8 @@ import pytest
 
 from export.__main__ import build_app
 from export.data.segmentation import teacher
-from export.data.segmentation.crops import F32
 from export.data.segmentation.labels import has_masks, load_labeled_images
+from export.data.segmentation.windows import F32
 from fieldcam._util.command_line import parse_command
 from fieldcam.errors import InputError, StorageError
 from fieldcam.types import BoolMask, ImageU8

@@ -13,14 +13,13 @@ from threading import Thread
 import numpy as np
 import pytest
 
-from export.data.frames import FRAME_CAMERA, download_frames, is_held_out, read_frames
+from export.data.frames import FRAME_CAMERA, download_frames, read_frames
 from export.evaluate.frames import (
     compute_average_precision,
     lay_on_plane,
     measure_frames,
-    measure_held_out,
 )
-from fieldcam.errors import InputError, RemoteError
+from fieldcam.errors import RemoteError
 from fieldcam.formats.images import read_image
 from fieldcam.types import ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
@@ -83,15 +82,6 @@ def test_downloaded_figures_give_the_same_frames(real: Path, tmp_path: Path) -> 
             read_image(each / name) for each in (tmp_path / "frames", real / "fruitlets")
         )
         assert np.array_equal(made, expected), name
-
-
-def test_a_network_is_held_out_only_if_its_record_says_so(tmp_path: Path) -> None:
-    one_tag = {"seen": {"detector": ["photo", "full000_tag159_a.png"], "masks": []}}
-    assert [is_held_out(one_tag, tag) for tag in (159, 272, None)] == [False, True, False]
-    assert not is_held_out({}) and not is_held_out({"seen": {"detector": []}})
-    shutil.copytree(find_models().segmentation.path.parent, tmp_path / "no-frames")
-    with pytest.raises(InputError, match="not held out"):
-        measure_held_out(tmp_path, tmp_path)
 
 
 def test_average_precision_uses_the_best_precision_at_each_recall() -> None:

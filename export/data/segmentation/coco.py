@@ -12,10 +12,9 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
-import numpy as np
 from pycocotools import mask as coco_mask
 
-from export.data.segmentation.crops import Box, Window, make_photo_window, to_box_array
+from export.data.segmentation.windows import Box, Window, make_photo_window, to_box_array
 from export.data.segmentation.yolo import IMAGE_SUFFIXES, try_read_image
 from fieldcam.errors import InputError
 
@@ -82,12 +81,8 @@ class CocoSample:
         image = try_read_image(self.path)
         if image is None:
             return None
-        labels = np.zeros(image.shape[:2], np.uint8)
-        for number, packed in enumerate(self.masks, 1):
-            labels[coco_mask.decode(packed) > 0] = number
-        boxes = to_box_array(self.boxes)
-        unknown = to_box_array(self.unknown)
-        return make_photo_window(image, labels, boxes, unknown, len(self.masks))
+        masks = [coco_mask.decode(packed) > 0 for packed in self.masks]
+        return make_photo_window(image, to_box_array(self.boxes), to_box_array(self.unknown), masks)
 
 
 @dataclass(slots=True)

@@ -4,11 +4,12 @@ YOLO images are under an `images` folder, and their labels have the same names u
 """
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from export.common import split_fold
 from export.data.segmentation.coco import CocoReader, CocoSample, is_coco
+from export.data.segmentation.windows import Window
 from export.data.segmentation.yolo import Tile, find_label_files, read_tiles
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
@@ -47,6 +48,11 @@ def load_labeled_images(data: Path, fruit: Sequence[str] = ()) -> tuple[LabeledI
     if not any(has_fruit(image) for image in found):
         raise InputError(f"{data} contains no labeled images.", FORMATS_HINT)
     return tuple(found)
+
+
+def read_windows(images: Iterable[LabeledImage]) -> Iterator[Window]:
+    """Load images one at a time. Those that can no longer be decoded are reported and skipped."""
+    return filter(None, (image.read() for image in images))
 
 
 def has_fruit(image: LabeledImage) -> bool:

@@ -20,13 +20,13 @@ import numpy as np
 import torch
 from pycocotools import mask as coco_mask
 
-from export.common import TEACHER
+from export.common import TEACHER, handle_stop_signals
 from export.data.segmentation.coco import CocoSample
-from export.data.segmentation.crops import F32, Box, compute_tight_box
 from export.data.segmentation.labels import LabeledImage, load_labeled_images
+from export.data.segmentation.windows import F32, Box, compute_tight_box
 from export.data.segmentation.yolo import try_read_image
 from export.models.pretrained import IMAGENET_MEAN, IMAGENET_SD, load_pretrained
-from export.train.resume import handle_stop_signals
+from export.train.loop import choose_device
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.text import format_count, format_time_left
 from fieldcam.errors import InputError
@@ -105,17 +105,17 @@ def load_teacher(name: str) -> Predict:
     Raises:
         InputError: If the model cannot be downloaded or its files are incomplete.
     """
-    model = load_pretrained("Sam2Model", name, "--teacher")
+    model = load_pretrained("Sam2Model", name).to(choose_device())
 
     @torch.inference_mode()
     def predict(sheet: ImageU8, boxes: F32) -> tuple[F32, F32]:
         pixels = torch.from_numpy(((sheet - IMAGENET_MEAN) / np.array(IMAGENET_SD)).astype("f4"))
         output = model(
-            pixel_values=pixels.permute(2, 0, 1)[None],
-            input_boxes=torch.from_numpy(boxes)[None],
+            pixel_values=pixels.permute(2, 0, 1)[None].to(model.device),
+            input_boxes=torch.from_numpy(boxes)[None].to(model.device),
             multimask_output=False,
         )
-        return output.pred_masks[0, :, 0].numpy(), output.iou_scores[0, :, 0].numpy()
+        return output.pred_masks[0, :, 0].cpu().numpy(), output.iou_scores[0, :, 0].cpu().numpy()
 
     return predict
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.data.segmentation.crops import Box, Window, make_photo_window, to_box_array
+from export.data.segmentation.windows import Box, Window, make_photo_window, to_box_array
 from fieldcam._util.text import format_count
 from fieldcam.types import ImageU8
 
@@ -45,7 +45,7 @@ class Tile:
         boxes, unknown = (
             np.clip(to_box_array(each) * size, 0, size) for each in (self.boxes, self.unknown)
         )
-        return make_photo_window(image, np.zeros((height, width), np.uint8), boxes, unknown)
+        return make_photo_window(image, boxes, unknown)
 
 
 def try_read_image(path: Path) -> ImageU8 | None:

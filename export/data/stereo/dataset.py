@@ -1,6 +1,7 @@
 """Stereo training batches from rendered windows and synthetic layered scenes."""
 
-from collections.abc import Iterator, Sequence
+import zlib
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -10,7 +11,6 @@ import torch
 from torch import Tensor
 from torch.utils.data import Dataset
 
-from export.data.shards import list_shards
 from export.data.stereo.samples import StereoSample, augment_sample, mirror_pair, shrink
 from export.data.stereo.scenes import LayeredScenes
 
@@ -23,13 +23,10 @@ SHRINK = 2.0
 JITTER_PX = 48
 """The largest random change to a window's offset, in window pixels."""
 
-SHAPES = ((4, 192), (6, 160))
-"""The (batch size, crop size) combinations, which are used in rotation."""
+SIDES_PX = (192, 160)
+"""The sides of the crops, which are used in rotation."""
 
-RELIST_EVERY = 25
-"""The number of batches between folder scans, since shards may still be added."""
-
-REDRAW_EVERY = 150
+REDRAW_EVERY = 500
 """The number of batches between texture refreshes, which cost more than a batch."""
 
 
@@ -131,64 +128,40 @@ def _stack_images(images: list[np.ndarray[tuple[int, ...], np.dtype[np.uint8]]])
 
 
 class StereoBatches(Dataset[StereoBatch]):
-    """Training batches by number, deterministic for a given seed and folder content."""
+    """Training batches by number. Each depends only on the seed and on the files' contents."""
 
     def __init__(
-        self, folder: Path, seed: int, synthetic_fraction: float, photographs: Sequence[Path] = ()
+        self,
+        shards: Sequence[Path],
+        photographs: Sequence[Path],
+        synthetic_fraction: float,
+        pairs: int,
+        seed: int,
     ) -> None:
-        self._folder = folder
+        self._shards = shards
         self._photographs = list(photographs)
-        self._seed = seed
         self._synthetic_fraction = synthetic_fraction
-        self._shards: list[Path] = []
-        self._listed = -1
+        self._pairs = pairs
+        self._seed = seed
         self._drawn = -1
         self._scenes = LayeredScenes(seed, textures=0)
 
-    def __len__(self) -> int:
-        return 10**9
+    def describe(self) -> tuple[float, ...]:
+        """Return numbers that change with the examples."""
+        files = (*self._shards, *self._photographs)
+        return self._synthetic_fraction, *(zlib.crc32(path.read_bytes()) for path in files)
 
     def __getitem__(self, number: int) -> StereoBatch:
         cv2.setNumThreads(1)
         rng = np.random.default_rng((self._seed, number))
-        if number // RELIST_EVERY != self._listed:
-            self._listed = number // RELIST_EVERY
-            self._shards = list_shards(self._folder)
         if number // REDRAW_EVERY != self._drawn:
             self._drawn = number // REDRAW_EVERY
-            seed = self._seed + self._drawn
-            self._scenes = LayeredScenes(seed, photographs=self._photographs)
-        pairs, side = SHAPES[number % len(SHAPES)]
-        return to_batch([self._sample(rng, side) for _ in range(pairs)])
+            self._scenes = LayeredScenes(self._seed + self._drawn, photographs=self._photographs)
+        side = SIDES_PX[number % len(SIDES_PX)]
+        return to_batch([self._sample(rng, side) for _ in range(self._pairs)])
 
     def _sample(self, rng: np.random.Generator, side: int) -> StereoSample:
         if self._shards and rng.random() > self._synthetic_fraction:
             path = self._shards[int(rng.integers(len(self._shards)))]
             return augment_sample(random_crop(read_shard(path), rng, side), rng)
         return augment_sample(self._scenes.draw(rng, side, SEARCH_PX), rng)
-
-
-def iter_validation_batches(folder: Path, limit: int, side: int = 224) -> Iterator[StereoBatch]:
-    """Yield unaugmented center crops at half resolution, or synthetic pairs if none exist."""
-    shards = list_shards(folder)[:limit]
-    for path in shards:
-        window = read_shard(path)
-        source = round(SHRINK * side)
-        corner = (window.disparity.shape[0] - source) // 2
-        yield to_batch([shrink(cut_square(window, corner, corner, source, 0), side, side)])
-    if not shards:
-        yield from drawn_batches(limit, side)
-
-
-def drawn_batches(count: int, side: int = 224) -> Iterator[StereoBatch]:
-    """Yield synthetic validation pairs with a little noise, from a seed unused in training."""
-    scenes = LayeredScenes(seed=2**31 - 1)
-    rng = np.random.default_rng(2**31 - 1)
-    for _ in range(count):
-        sample = scenes.draw(rng, side, SEARCH_PX)
-        noise = [rng.normal(0, 2, image.shape) for image in (sample.left, sample.right)]
-        left, right = (
-            np.clip(image + grain, 0, 255).astype(np.uint8)
-            for image, grain in zip((sample.left, sample.right), noise, strict=True)
-        )
-        yield to_batch([replace(sample, left=left, right=right)])
