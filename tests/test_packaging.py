@@ -99,4 +99,5 @@ assert main(["adapt"]) == 2
     done = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert "--detector-steps" in done.stdout
-    assert done.stderr == "This command needs torch. Run `pip install -e '.[export]'`.\n"
+    remedy = "Run `pip install -e '.[export]'`.\n"
+    assert done.stderr in [f"This command needs {name}. {remedy}" for name in ("torch", "onnx")]
