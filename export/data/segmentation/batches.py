@@ -16,6 +16,8 @@ from export.models.detector_loss import Targets, compute_areas, compute_overlaps
 from export.models.mask_branch import MaskBatch
 
 ZOOMS = (0.7, 1.45)
+CLOSE_ZOOM, CLOSE_CHANCE = 2.3, 0.14
+"""Some crops are this much larger again, because no source has fruit as large as a test ball."""
 ASPECT_SD = 0.08
 ON_FRUIT_CHANCE = 0.7
 MIRROR_CHANCES = (0.5, 0.2)
@@ -107,6 +109,7 @@ def _cut_crops(
     count = len(windows)
     boxes, kinds, sizes_px = bank.boxes[windows], bank.kinds[windows], bank.sizes_px[windows]
     zooms = scale * _draw_log_uniform(ZOOMS, count, ASPECT_SD)
+    zooms = torch.where(torch.rand(count, 1) < CLOSE_CHANCE, CLOSE_ZOOM * zooms, zooms)
     chance, chosen = (torch.rand_like(kinds) * (kinds == FRUIT)).max(1)
     fruit_px = _get_centers(boxes[torch.arange(count), chosen])
     reach_px = (side_px / 2 / zooms).minimum(sizes_px / 2)
