@@ -40,11 +40,12 @@ def train_detector(
     @torch.no_grad()
     def encode_pool(number: int) -> list[Tensor]:
         batches = []
-        with torch.random.fork_rng(), use_low_precision():
+        with torch.random.fork_rng():
             torch.manual_seed(schedule.derive_seed(number, 1))
             for _ in range(-(-min(POOL_STEPS, schedule.steps) // USES_PER_CROP)):
                 images, truth = draw_detector_batch(bank, schedule.batch, crop_px, scale)
-                features = backbone(images.contiguous(memory_format=torch.channels_last))
+                with use_low_precision():
+                    features = backbone(images.contiguous(memory_format=torch.channels_last))
                 truth = truth.scale(features.shape[-1] * PATCH_UNITS / crop_px)
                 batches.append((features, truth.boxes, truth.kinds, truth.min_labeled))
         return [torch.cat(each) for each in zip(*batches, strict=True)]

@@ -32,8 +32,9 @@ def choose_device() -> torch.device:
 
 
 def use_low_precision() -> torch.autocast:
-    """Return a context that computes in bfloat16 on a GPU. Most CPUs would be slower with it."""
-    return torch.autocast("cuda", torch.bfloat16, enabled=torch.cuda.is_available())
+    """Return a context that computes in bfloat16, unless that would have to be emulated."""
+    is_native = torch.cuda.is_available() or torch.cpu.get_capabilities().get("avx512_bf16", False)
+    return torch.autocast(choose_device().type, torch.bfloat16, enabled=is_native)
 
 
 def compute_fingerprint(parts: Iterable[object]) -> str:
