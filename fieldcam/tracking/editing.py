@@ -62,13 +62,13 @@ class EditableList:
         """Add views to the scan, which is no edit."""
         return self._with_scan(dataclasses.replace(self.scan, views=(*self.scan.views, *views)))
 
-    def include(self, refs: Sequence[DetectionRef]) -> Self:
-        """Add the fruit that has some unlisted detections.
+    def include(self, refs: Sequence[DetectionRef], number: int | None = None) -> Self:
+        """Add the fruit that has some unlisted detections, as any row `number` that has no photo.
 
         A list that shows no fruit, or that a person has called another cluster's, gets that fruit's
         whole cluster.
         """
-        edited = self._add_row(StoredRow(pixels=self._locate(refs)), refs[0])
+        edited = self._add_row(StoredRow(pixels=self._locate(refs)), refs[0], number)
         if self.scan.stored.is_other_cluster or not any(row.refs for row in self.listed.fruitlets):
             return edited.choose_cluster(edited.listed.numbers[refs[0]])
         return edited
@@ -94,7 +94,7 @@ class EditableList:
 
         Args:
             outline: The fruit, in one of the list's views.
-            number: The photographed row that it is, if the person said so.
+            number: The row that it is, if the person said so.
 
         Returns:
             The list and the fruit's number, or the unchanged list and None if the outline is of
@@ -119,7 +119,7 @@ class EditableList:
             is_covered = bool(row.pixels) and not refs
             if row.number == number or is_covered or not set(refs).isdisjoint(landmark.refs):
                 owners.append(row)
-        if len(owners) > 1:
+        if len(owners) > 1 or (owners and number not in (None, owners[0].number)):
             return self, None
         if owners:
             (owner,) = owners
@@ -130,13 +130,14 @@ class EditableList:
             outlined = replace(owner, pixels=pixels, outline=outline, detections=(), source=None)
             edited = self.store(replace_rows(draft, {owner.number: outlined}))
         else:
-            edited = self._add_row(StoredRow(pixels=pixels, outline=outline), ref)
+            edited = self._add_row(StoredRow(pixels=pixels, outline=outline), ref, number)
         return edited, edited.listed.numbers.get(ref)
 
     def exclude(self, row: ListedFruitlet) -> Self:
-        """Take a row off the list. An earlier fruitlet is then missing."""
+        """Take a row off the list. An earlier fruitlet is then not seen, and never fallen."""
         draft = self._free(self.draft, row.number)
-        removed = (*draft.removed, StoredRow(row.number, self._locate(row.refs)))
+        link = None if row.before is None else self.build_link(row)
+        removed = (*draft.removed, StoredRow(row.number, self._locate(row.refs), link=link))
         return self.store(replace(draft, removed=removed))
 
     def match(self, row: ListedFruitlet, earlier: ListedFruitlet | None) -> Self:
@@ -152,6 +153,8 @@ class EditableList:
             link = self.build_link(earlier)
             number = earlier.number
         matched = replace(by_number[row.number], number=number, link=link)
+        if earlier is None:  # Calling it new already contradicts any list that had ruled it out.
+            matched = replace(matched, is_accepted=True)
         rows = [other for other in self._free(draft, row.number).rows if other.number != number]
         if number != row.number and number in by_number and by_number[number].pixels:
             rows.append(replace(by_number[number], number=row.number, link=None))
@@ -264,10 +267,11 @@ class EditableList:
             rows.append(StoredRow(number, link=link, presence=Presence.NOT_SEEN))
         return replace(draft, rows=tuple(rows))
 
-    def _add_row(self, added: StoredRow, ref: DetectionRef) -> Self:
-        """Add a fruit that has the detection `ref`, in place of any hidden row that it explains.
+    def _add_row(self, added: StoredRow, ref: DetectionRef, number: int | None) -> Self:
+        """Add a fruit that has the detection `ref`.
 
-        Rows that a person has called another cluster's make way for it.
+        It becomes the row `number`, or else any hidden row that it explains. Rows that a person
+        has called another cluster's make way for it.
         """
         draft = self.draft
         if draft.is_other_cluster:
@@ -278,6 +282,10 @@ class EditableList:
         numbers = filter(None, returned - {row.number for row in draft.members})
         draft = replace(draft, removed=removed)
         added = replace(added, made_by=Author.PERSON)
+        if (sought := self.listed.find(number or 0)) is not None:
+            link = None if sought.before is None else self.build_link(sought)
+            found = replace(added, number=number, link=link)
+            return self.store(replace_rows(draft, {number: found}))
         hidden = [row for row in self.listed.fruitlets if row.is_present and not row.refs]
         for row in sorted(hidden, key=lambda row: not row.earlier_refs):
             rows = *self._free(draft, row.number).rows, replace(added, number=row.number)

@@ -481,6 +481,9 @@ class Linker:
             if self.fits and self._draft.members:
                 self._proposal.disagreements.add(Disagreement.NEW_ABSENCE)
             return structs.replace(row, presence=Presence.NOT_SEEN)
+        removed = (other.link for other in self._draft.removed if other.link)
+        if track in map(self._proposal.find_linked, removed):  # "Not this fruit" is no fall.
+            return structs.replace(row, presence=Presence.NOT_SEEN)
         is_shown_missing = said.stated_link is not None and said.presence is Presence.NOT_SEEN
         if said.judged_after is before or is_shown_missing:
             return structs.replace(row, presence=said.presence)

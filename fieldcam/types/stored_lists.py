@@ -248,7 +248,7 @@ class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
     """The usable views on which a person last edited it. An untouched list has none."""
     rows: tuple[StoredRow, ...] = ()
     removed: tuple[StoredRow, ...] = ()
-    """The rows that a person took off the list."""
+    """The rows that a person took off the list. One with a link keeps that fruitlet not seen."""
     unlisted: Pixels = ()
     """All other detections that the person could see, by which new fruit is recognized."""
     confirmation: Confirmation | None = None

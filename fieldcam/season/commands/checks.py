@@ -130,14 +130,17 @@ def store_list(
     return message
 
 
-def include(visit: OpenVisit, shown: ShownList, ref: DetectionRef) -> str:
-    """Put an unlisted fruit on the list with all of its views."""
+def include(
+    visit: OpenVisit, shown: ShownList, ref: DetectionRef, pick: Pick | None = None
+) -> str:
+    """Put an unlisted fruit on the list with all of its views, as any picked row without one."""
     editable = _open_current(visit, shown)
     check_unlocked(editable.listed)
     refs = next((refs for refs in editable.listed.unlisted if ref in refs), None)
-    if refs is None:
+    sought = None if pick is None else find_row(visit, pick)
+    if refs is None or (sought and sought.refs):
         raise CommandRefusedError(LIST_CHANGED)
-    edited = editable.include(refs)
+    edited = editable.include(refs, None if sought is None else sought.number)
     message = _describe_members(editable.listed, edited.listed)
     message += store_list(visit, shown.tag_id, edited, "fruitlet added on the photo")
     alone = edited.choose_cluster(edited.listed.numbers[ref]).listed
@@ -174,7 +177,7 @@ def can_remove(row: ListedFruitlet) -> bool:
 
 
 def remove(visit: OpenVisit, pick: Pick) -> str:
-    """Take a fruit off a day's list. A fruitlet of an earlier visit keeps its row, as missing."""
+    """Take a fruit off a day's list. A fruitlet of an earlier visit keeps its row, as not seen."""
     row = find_row(visit, pick)
     editable = _open_current(visit, pick)
     check_unlocked(editable.listed)

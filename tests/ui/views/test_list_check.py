@@ -13,6 +13,7 @@ from support.exchange import send_all
 from support.factories.clusters import FIRST_DAY, Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded, made_fruitlet
 from support.requests import apply, do, on, one_more
+from support.scans import add_views
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.season.commands.captures import retake
@@ -560,3 +561,43 @@ def test_earlier_photo_is_the_one_with_the_most_listed_fruit(made: StoredWalk) -
     check = open_check(scan(made, 4, later(ring())))
     check.select(1)
     assert check.press(Control.MATCH).earlier.shown.id == first.used[-1]
+
+
+@pytest.mark.parametrize("way", ["circle", "no size", "gray ring"])
+@pytest.mark.parametrize("is_hidden", [False, True])
+def test_selected_row_is_the_one_that_is_found(made: StoredWalk, way: str, is_hidden: bool) -> None:
+    """The fruit has moved so far that the tracker would take it for a new one."""
+    scan(made, 0, ring())
+    shown = [*later(ring(without=2)), *[STRAGGLER] * (way == "gray ring")]
+    check = open_with_circle(scan(made, 4, shown), STRAGGLER)
+    (missing,) = check.listed.missing
+    if is_hidden:
+        check.keep_hidden(missing.number)
+    check.select(missing.number)
+    check.tap(outline_in(check, STRAGGLER).center_px)
+    if way != "gray ring":
+        answer = Control.CONFIRM if way == "circle" else Control.DENY
+        check.press(Control.CONFIRM, Control.LARGER, answer)
+    assert [row.number for row in check.listed.fruitlets if row.refs] == [1, 2, 3, 4, 5, 6]
+    assert len(check.listed.fruitlets) == 6
+
+
+@pytest.mark.parametrize("is_at_tree", [True, False])
+def test_removed_fruitlet_has_not_fallen(made: StoredWalk, is_at_tree: bool) -> None:
+    add_views(made, 0, ring())
+    visit = add_views(made, 4, later(ring()))
+    check = open_check(visit, is_at_tree=is_at_tree)
+    for number in 2, 5:
+        check.remove(number)
+    assert [row.presence for row in check.listed.missing] == [Presence.NOT_SEEN] * 2
+    add_views(made, 0, ring(), 15)  # The links are proposed again.
+    assert [row.presence for row in check.listed.missing] == [Presence.NOT_SEEN] * 2
+    check.press(Control.CONFIRM)
+    assert check.listed.count(Presence.FALLEN) == 2 * is_at_tree
+
+
+def test_fruit_that_is_called_new_raises_no_further_question(made: StoredWalk) -> None:
+    open_check(scan(made, 0, ring())).press(Control.CONFIRM)
+    check = open_check(scan(made, 4, later(ring())))
+    check.match(6, None)
+    assert check.listed.find(7) and not check.listed.disagreements

@@ -269,6 +269,13 @@ def _list_taps(scan: Scan) -> list[events.CaptureEvent]:
     return [stated.event for stated in sorted(taps, key=lambda stated: stated.entry.order)]
 
 
+def _strike(editable: EditableList, row: ListedFruitlet) -> EditableList:
+    """Remove a row as the earlier versions did, which let the tracker infer that it fell."""
+    stored = editable.exclude(row).scan.stored
+    removed = tuple(replace(other, link=None) for other in stored.removed)
+    return editable.store(replace(stored, removed=removed).open_links())
+
+
 def _apply_tap(editable: EditableList, tap: events.CaptureEvent) -> EditableList:
     """Take the fruit that a person tapped off a list, or put it on."""
     if isinstance(tap, format2.Outlined):
@@ -281,7 +288,7 @@ def _apply_tap(editable: EditableList, tap: events.CaptureEvent) -> EditableList
     tapped = set(find_refs(editable.scan.views, [(tap.capture, at_px)]))
     if isinstance(tap, format2.Struck):
         row = next((row for row in listed.fruitlets if tapped.intersection(row.refs)), None)
-        return editable if row is None else editable.exclude(row)
+        return editable if row is None else _strike(editable, row)
     refs = next((refs for refs in listed.unlisted if tapped.intersection(refs)), None)
     if refs is None:
         return editable

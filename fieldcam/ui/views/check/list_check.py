@@ -10,6 +10,7 @@ from enum import StrEnum
 from functools import partial
 
 from fieldcam.season.commands import CommandOutcome, checks
+from fieldcam.season.commands.checks import Pick
 from fieldcam.season.queries.checks import ListPhotos
 from fieldcam.types import DetectionRef
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
@@ -84,10 +85,10 @@ class ListCheck:
         elif isinstance(step, HandMeasurement | Matching):
             step.tap(point_px)
         elif isinstance(target := self._browser.find_target(point_px), DetectionRef):
-            self._send(checks.include, self._browser.shown, target)
+            self._send(checks.include, self._browser.shown, target, self._pick_sought())
         elif target is not None:
             self.select(target)
-        elif step is None or self._is_sought(step):
+        elif step in (None, _Question.WHICH_HIDDEN) or self._pick_sought():
             self._point_at(point_px)
         else:
             self._step = None
@@ -143,10 +144,10 @@ class ListCheck:
 
     # The steps.
 
-    def _is_sought(self, step: _Step) -> bool:
-        """Return whether a step is about a fruitlet that has no ring in any photo."""
-        row = self._browser.listed.find(step) if isinstance(step, int) else None
-        return step is _Question.WHICH_HIDDEN or (row is not None and not row.refs)
+    def _pick_sought(self) -> Pick | None:
+        """Return the selected fruitlet, if it has no ring in any photo."""
+        row = self._browser.listed.find(self._step) if isinstance(self._step, int) else None
+        return None if row is None or row.refs else self._browser.pick(row)
 
     def _select_next(self, by: int) -> None:
         listed = self._browser.listed
@@ -167,8 +168,8 @@ class ListCheck:
             self._step = None
 
     def _point_at(self, point_px: PointPx) -> None:
+        self._measurement.point_at(point_px, self._pick_sought())
         self._step = self._measurement
-        self._measurement.point_at(point_px)
 
     def _measure_row(self, row: ListedFruitlet) -> None:
         self._step = self._measurement
@@ -345,6 +346,8 @@ class ListCheck:
             sentence = "It was not found. If the photo shows it, tap it there."
             keep = partial(self._send, checks.add_hidden, shown, number)
             actions.append(Action(Control.HIDDEN, "It is hidden", keep))
+        if not (row.refs or self._browser.listed.is_confirmed):
+            actions.append(Action(Control.MEASURE, "Point at it", partial(self._measure_row, row)))
         band = Band(Tone.ASK, f"? NUMBER {number}", sentence)
         texts = format_row(row, self._browser.listed)
         size = " ".join(filter(None, (texts.size, "mm", texts.sd))) if texts.size else ""

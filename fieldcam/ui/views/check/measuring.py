@@ -61,9 +61,9 @@ class HandMeasurement:
         self._awaited_span: SpanPx | None = None
         """The circle that is being measured. Later ones wait for its answer."""
 
-    def point_at(self, point_px: PointPx) -> None:
-        """Begin with a crosshair, for a fruit that is not listed."""
-        self._stage = _Pointing(point_px, None)
+    def point_at(self, point_px: PointPx, pick: Pick | None) -> None:
+        """Begin with a crosshair, for a new fruit or for the picked one that has no ring."""
+        self._stage = _Pointing(point_px, pick)
 
     def measure_row(self, row: ListedFruitlet) -> None:
         """Begin at a listed fruitlet's ring, or ask where it is if this photo lacks it."""
@@ -127,7 +127,7 @@ class HandMeasurement:
         row = None if pick is None else self._browser.listed.find(pick.number)
         if self._browser.photo.capture.taken.is_phone:
             width_px = estimate_width_px(self._browser.photo)
-            self._list_without_size(Ellipse(point_px, width_px, width_px, 0.0))
+            self._list_without_size(Ellipse(point_px, width_px, width_px, 0.0), pick)
         elif row is not None and row.diameter_mm is not None:
             self._start_fitting(point_px, pick)
         else:
@@ -152,10 +152,10 @@ class HandMeasurement:
             circle = self._stage.circle
             self.place_circle(circle.center_px, circle.major_px + by_px)
 
-    def _list_without_size(self, circle: Ellipse) -> None:
+    def _list_without_size(self, circle: Ellipse, pick: Pick | None) -> None:
         photo = self._browser.photo
         outline = Outline(photo.id, make_unsized(circle), photo.files.correction)
-        self._send(checks.add_outline, outline)
+        self._send(checks.add_outline, outline, pick)
 
     def extend_view(self, view: CheckView) -> CheckView:
         """Return a list's view with the crosshair or the circle, and their actions."""
@@ -192,8 +192,9 @@ class HandMeasurement:
                 f"{stage.measured.problem or 'It has no depth.'} Go back, and try another photo."
             )
         others = view.others
-        if stage.pick is None:
-            no_size = partial(self._list_without_size, stage.circle)
+        row = stage.pick and self._browser.listed.find(stage.pick.number)
+        if not (row and row.refs):
+            no_size = partial(self._list_without_size, stage.circle, stage.pick)
             others += (Action(Control.DENY, "No size", no_size),)
         return replace(
             view,
