@@ -142,11 +142,6 @@ class WalkRoute:
     """Whether the order was planned in advance rather than learned by walking."""
 
     @property
-    def skipped(self) -> int:
-        """The number of clusters skipped on this visit."""
-        return sum(stop.state is ScanState.SKIPPED for stop in self.stops)
-
-    @property
     def is_complete(self) -> bool:
         """Whether every cluster is measured, bare or skipped."""
         return all(stop.state.is_settled for stop in self.stops)

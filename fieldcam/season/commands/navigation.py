@@ -11,6 +11,8 @@ from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.fruitlet_lists import NextStep
 
+NEXT_TREE = "the move to the next tree"
+"""The reason of that entry, by which Undo tells it from the moves that follow the camera."""
 RETAKE_TO_SKIP = "To leave out a measured cluster, choose Retake and then Skip."
 
 
@@ -80,13 +82,12 @@ def go_to_next_tree(visit: OpenVisit) -> str:
     """
     tree = _choose_next_tree(visit.now)
     season = visit.now.season
-    if tree not in season.trees:
-        visit.store.append(events.TreeListed(season.block.id, tree))
+    added = [] if tree in season.trees else [events.TreeListed(season.block.id, tree)]
     stops = [stop for stop in visit.now.route.stops if stop.tree == tree]
     due = [stop for stop in stops if stop.state.is_due]
     candidates = due or stops
     tag_id = candidates[0].tag_id if candidates else None
-    visit.store.append(events.Moved(visit.id, tag_id, tree))
+    visit.store.append(events.Moved(visit.id, tag_id, tree), *added, why=NEXT_TREE)
     if stops:
         return f"Tree {tree}."
     return f"You are at tree {tree}. Each new tag is added to the route."

@@ -7,6 +7,7 @@ from fieldcam._util.text import format_day
 from fieldcam.season.commands import CommandOutcome
 from fieldcam.season.commands.captures import exclude_passes
 from fieldcam.season.commands.errors import CommandRefusedError
+from fieldcam.season.commands.navigation import NEXT_TREE
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry
@@ -17,6 +18,7 @@ from fieldcam.types import cluster_name
 
 PHOTO_UNDONE = "the photo was undone"
 """The reason of the entry that discards a photo for the undo key."""
+WALK_SCOPES = UndoScope.WALK, UndoScope.FRUITLETS
 STEP_UNDONE = "the step was undone"
 """The reason of an undo that Redo can take back."""
 
@@ -24,7 +26,8 @@ STEP_UNDONE = "the step was undone"
 def undo_last(visit: OpenVisit) -> CommandOutcome:
     """Undo the latest step since the visit began, and move to its cluster.
 
-    A step is a command or a photo. The photo is discarded, and never deleted.
+    A step is a command, or a photo for which a person pressed the shutter. That photo is discarded,
+    and never deleted. What the camera took by itself stays, because Retake is the key for that.
     """
     steps = _list_steps(visit)
     if (photo := _find_last_photo(visit, steps)) is not None:
@@ -58,20 +61,6 @@ def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
 
 
-def undo_skip_or_edit(visit: OpenVisit, tag_id: int | None) -> CommandOutcome:
-    """Undo the latest step if it was a skip, or else the latest command about one cluster.
-
-    A skip moves the walk on, so it is never about the cluster that is shown afterward.
-    """
-    steps = _list_steps(visit)
-    ends_with_skip = bool(steps) and isinstance(steps[-1].events[0], events.Skipped)
-    if ends_with_skip and _find_last_photo(visit, steps) is None:
-        return undo_last(visit)
-    if tag_id is None:
-        raise CommandRefusedError("There is nothing to undo.")
-    return undo_in_cluster(visit, tag_id)
-
-
 def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     """Take back the latest undo, unless a command or a photo has come since.
 
@@ -96,7 +85,7 @@ def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     label = "the photo"
     if undo.reason == STEP_UNDONE:
         step = visit.store.journal.find(undo.events[0].parent or "") or undo
-        label = step.events[0].undo_label
+        label = _get_label(step)
     step_tag, day = _locate(visit, step)
     if tag_id not in (None, step_tag):
         raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has nothing to redo.")
@@ -122,24 +111,32 @@ def revoke(store: Store, entry: Entry, why: str = "") -> str:
     With `STEP_UNDONE` as the reason, Redo can take that back.
     """
     store.append(events.Undone(entry.id), why=why)
-    return entry.events[0].undo_label
+    return _get_label(entry)
+
+
+def _get_label(entry: Entry) -> str:
+    return NEXT_TREE if entry.reason == NEXT_TREE else entry.events[0].undo_label
 
 
 def _list_steps(visit: OpenVisit) -> list[Entry]:
     """Return this device's commands since the visit began that a walk can undo, oldest first.
 
     Imports and reprocessing are left out. So are the entries by which undo
-    discarded a photo, or the next undo would bring that photo back.
+    discarded a photo, or the next undo would bring that photo back. Going to the next tree is a
+    step until the next photo, which is filed under that tree.
     """
     entries = visit.now.season.entries
     device = visit.store.identity.device
     began = next(index for index, entry in enumerate(entries) if entry.id == visit.id)
-    own = (
-        entry
-        for entry in entries[began:]
-        if entry.device == device and entry.is_by_person and entry.reason != PHOTO_UNDONE
-    )
-    return filter_undoable(own, (UndoScope.WALK, UndoScope.FRUITLETS))
+    steps: list[Entry] = []
+    for entry in entries[began:]:
+        if entry.device != device or not entry.is_by_person or entry.reason == PHOTO_UNDONE:
+            continue
+        if isinstance(entry.command, events.Captured):
+            steps = [step for step in steps if step.reason != NEXT_TREE]
+        if entry.reason == NEXT_TREE or filter_undoable([entry], WALK_SCOPES):
+            steps.append(entry)
+    return steps
 
 
 def _locate(visit: OpenVisit, entry: Entry) -> tuple[int | None, date]:
@@ -158,10 +155,11 @@ def _name_dated_scan(tag_id: int, day: date) -> str:
 
 
 def _find_last_photo(visit: OpenVisit, steps: list[Entry]) -> Capture | None:
-    """Return this device's last photo that was not discarded, if it is newer than all `steps`."""
+    """Return the operator's last own photo that stands, if it is newer than all `steps`."""
     since = steps[-1].logical_time if steps else 0  # Without steps, any photo is newer.
     for capture in reversed(visit.now.visit.captures):
         is_own = capture.entry.device == visit.store.identity.device and capture.entry.is_by_person
-        if is_own and capture.entry.logical_time > since and not capture.is_discarded:
+        is_step = is_own and not (capture.taken.is_followed or capture.is_discarded)
+        if is_step and capture.entry.logical_time > since:
             return capture
     return None

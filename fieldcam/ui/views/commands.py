@@ -6,7 +6,7 @@ from functools import partial
 
 from fieldcam.season.commands import captures, counts, navigation
 from fieldcam.season.commands.subject import run_if_current
-from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_skip_or_edit
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import Band
@@ -87,8 +87,7 @@ def list_walk_commands(
         effects["Retake"] = build_retake(view, walk)
     if state.due_tag is not None:
         effects["Skip"] = _ask_to_skip(walk, state.due_tag)
-    if state.tag_id is not None or state.route.skipped > 0:
-        effects["Undo"] = partial(walk.do, undo_skip_or_edit, state.tag_id)
+    effects["Undo"] = partial(walk.do, run_if_current, view.subject, undo_last)
     if state.tag_id is not None:
         effects["Count"] = _ask_for_count(view, walk, state.tag_id)
         if not state.fruitlets.is_confirmed:

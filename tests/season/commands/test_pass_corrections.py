@@ -14,9 +14,9 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.season.commands.calipers import enter_caliper
-from fieldcam.season.commands.captures import correct_tag, retake
+from fieldcam.season.commands.captures import correct_tag, retake, write_note
 from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefusedError
-from fieldcam.season.commands.navigation import go_to
+from fieldcam.season.commands.navigation import go_to, go_to_next_tree
 from fieldcam.season.commands.undo import undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
@@ -170,6 +170,24 @@ def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: Stepped
     assert get_scan(walk, 12).views == own
 
 
-def test_undo_of_one_view_leaves_a_complete_pass_measured(walk: SteppedWalk) -> None:
-    walk.send(do(undo_last))
-    assert (get_state(walk), len(walk.state.fruitlets.used)) == (ScanState.MEASURED, ARC_VIEWS - 1)
+def test_undo_leaves_what_the_camera_took_by_itself(walk: SteppedWalk) -> None:
+    before = walk.state.fruitlets
+    walk.send(do(write_note, "hail"))
+    for _ in range(2):
+        walk.send(do(undo_last))
+    assert any(isinstance(event, messages.Refused) for event in walk.events)
+    assert (walk.state.fruitlets, len(before.used)) == (before, ARC_VIEWS)
+
+
+def test_next_tree_can_be_undone_until_a_photo_is_filed_there(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0)
+    apply(visit, do(go_to, 22))
+    before = visit.now.location, visit.now.season.trees
+    apply(visit, do(go_to_next_tree))
+    assert len(visit.now.season.trees) > len(before[1])
+    assert apply(visit, do(undo_last)) == "Undone: the move to the next tree."
+    assert (visit.now.location, visit.now.season.trees) == before
+    apply(visit, do(go_to_next_tree))
+    made.take(visit.id, 31)
+    for _ in range(2):
+        assert "the photo" in apply(visit, do(undo_last))

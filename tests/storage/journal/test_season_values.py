@@ -109,7 +109,7 @@ def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     walk.take(visit, 12)
     walk.store.append(Skipped(visit, 21))
     route = walk.season.build_route(FIRST_DAY)
-    assert (route.skipped, route.next_tag(12)) == (1, 22)
+    assert route.next_tag(12) == 22
     walk.store.append(Skipped(visit, 22))
     assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11
 

@@ -24,7 +24,7 @@ from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import skip_cluster
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.season.commands.undo import redo, undo_skip_or_edit
+from fieldcam.season.commands.undo import redo, undo_last
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
@@ -42,7 +42,7 @@ pytestmark = pytest.mark.integration
 TAPS = {
     ("More", "Photo"): SHOOT,
     ("Retake",): do(retake),
-    ("Undo",): do(undo_skip_or_edit, 12),
+    ("Undo",): do(undo_last),
     ("More", "Redo"): do(redo, 12),
     ("More", "Count", "Back", "More", "Count", "4"): do(enter_count, 12, AIM.day, 4),
     ("More", "Skip", "Wasps"): do(skip_cluster, 12, "Wasps"),
@@ -79,7 +79,7 @@ def test_skip_at_a_finished_cluster_names_and_skips_the_next_one() -> None:
         await phone.tap("Undo")
 
     skip = do(skip_cluster, 12, "")
-    assert drive(SMALL, script).walk.asked == [skip, skip, do(undo_skip_or_edit, None)]
+    assert drive(SMALL, script).walk.asked == [skip, skip, do(undo_last)]
 
 
 def test_late_taps_do_nothing_at_the_next_cluster(tmp_path: Path) -> None:

@@ -79,9 +79,9 @@ def retake_and_skip(walk: SteppedWalk) -> None:
 
 
 def undo_everything(walk: SteppedWalk) -> None:
-    walk.send(do(undo_last))  # That is the reopening.
-    while walk.state.season.get_scan(11, FIRST_DAY).active:
+    for _ in range(2):  # Those are the reopening and the confirmation.
         walk.send(do(undo_last))
+    walk.send(do(retake))
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])

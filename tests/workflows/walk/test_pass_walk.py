@@ -20,6 +20,7 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
+from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.checks import Pick, match
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, step
@@ -243,14 +244,14 @@ def test_glance_does_not_add_a_tag(harness: WalkHarness, is_automatic: bool) -> 
 
 
 @pytest.mark.parametrize("is_analyzed", [False, True])
-def test_undo_removes_the_tag_that_a_photo_added(harness: WalkHarness, is_analyzed: bool) -> None:
+def test_retake_removes_the_tag_that_a_photo_added(harness: WalkHarness, is_analyzed: bool) -> None:
     learn_route(harness)
     walk = start(harness)
     walk.play(walk.hand.walk_to(NEW), walk.hand.hold(1))
     if is_analyzed:
         walk.analyze_all()
         assert [stop.tag_id for stop in walk.state.route.stops] == [NEW]
-    walk.send(do(undo_last))
+    walk.send(do(retake))
     walk.analyze_all()
     assert walk.state.route.stops == ()
 

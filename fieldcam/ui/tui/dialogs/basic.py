@@ -78,6 +78,7 @@ class YesNoDialog(Dialog[bool]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "answer(True)", "Yes"),
         Binding("n,escape", "answer(False)", "No"),
+        Binding("u", "answer(False)", "Undo"),
     ]
 
     def __init__(self, question: str) -> None:

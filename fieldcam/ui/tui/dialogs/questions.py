@@ -36,7 +36,10 @@ class FilingQuestion(WalkQuestion):
     No is an answer too, so Escape closes it with None, and a remote's button does nothing.
     """
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss", "Back")]
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("escape", "dismiss", "Back"),
+        Binding("u", "dismiss", "Undo"),
+    ]
 
 
 class QuestionDialogs:

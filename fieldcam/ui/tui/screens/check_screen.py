@@ -482,8 +482,8 @@ class CheckScreen(CheckingPage):
             ask_for_count(self.app, self.walk, shown.tag_id, shown.day)
 
     def action_undo(self) -> None:
-        """Undo the last change to this cluster."""
-        if self.tag_id is not None:
+        """Close the open question, or else undo the last change to this cluster."""
+        if not self.go_back() and self.tag_id is not None:
             self.walk.do(undo_in_cluster, self.tag_id)
 
     def action_redo(self) -> None:

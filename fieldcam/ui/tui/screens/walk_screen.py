@@ -354,6 +354,11 @@ class WalkScreen(RoutePage, CheckingPage):
             self._wants_check = False
             self.redraw()
 
+    def action_undo(self) -> None:
+        """Close the check's open question, or else undo the operator's last step."""
+        if not self.go_back():
+            super().action_undo()
+
     def action_redo(self) -> None:
         """Take back the last undo."""
         self.send(redo)
