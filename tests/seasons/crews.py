@@ -279,7 +279,8 @@ class Crew:
         self.walk.deliver_results()
         is_at_tree = self.works_at_tree and self.orchard.rng.random() < 0.5
         check = self.open_check(tag_id, is_at_tree=is_at_tree)
-        if check.listed.used and check.view.find_action(Control.CONFIRM):
+        is_open = not (check.listed.is_confirmed or check.listed.is_link_in_doubt)
+        if check.listed.used and is_open:
             self.tell(tag_id, f"presses {check.labels} without looking")
             self._confirm(check, tag_id)
             if is_at_tree and not (
@@ -352,14 +353,15 @@ class Crew:
         orchard = self.orchard
         if not orchard.list_fruit(tag_id, self.day):
             if check.listed.is_confirmed and check.listed.present:
-                check.press(Control.REOPEN)
-            if check.view.find_action(Control.BARE):
-                check.press(Control.BARE)
-            if check.view.find_action(Control.CONFIRM):
+                check.reopen()
+            is_bare = check.listed.outcome is ScanOutcome.BARE and check.listed.is_confirmed
+            if not (check.listed.is_partial or is_bare):
+                check.call_bare()
+            elif check.view.find_action(Control.CONFIRM) and not check.listed.is_link_in_doubt:
                 check.press(Control.CONFIRM)
             return
         if check.listed.ambiguity is Ambiguity.OTHER_CLUSTER:
-            check.press(Control.REOPEN)
+            check.reopen()
         if orchard.happens(Behavior.UNDO) and not check.listed.is_confirmed:
             self._touch_by_accident(check, tag_id)
         for _ in range(MAX_CONFIRMATIONS):
@@ -400,7 +402,7 @@ class Crew:
         own = self.orchard.clusters[tag_id]
         own_count = sum(self._identify(tag_id, day, row.number) in own for row in rows)
         if 2 * own_count > len(rows):
-            check.press(Control.MATCH)
+            check.call_same_cluster()
             return
         known = set(self.load_season().load_lists(tag_id).by_day)
         check.press(Control.EARLIER)
@@ -460,7 +462,7 @@ class Crew:
             if (correct := self._find_correction(check, tag_id)) is None:
                 return
             if check.listed.is_confirmed:
-                check.press(Control.REOPEN)
+                check.reopen()
             else:
                 correct()
             if self.orchard.happens(Behavior.UNDO):
@@ -879,7 +881,7 @@ class WalkingCrew(Crew):
         while self.load_season().get_scan(tag_id, self.day).active:
             # Without the other crew's loop, a list that was confirmed before it counts again.
             if self._load_list(tag_id).is_confirmed:
-                self.open_check(tag_id).press(Control.REOPEN)
+                self.open_check(tag_id).reopen()
             self._give_at(tag_id, captures.retake)
 
     def _retake_by_mistake(self, tag_id: int) -> None:

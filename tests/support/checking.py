@@ -86,7 +86,7 @@ class Checker:
 
     def remove(self, number: int) -> CheckView:
         self.select(number)
-        return self.press(Control.REMOVE)
+        return self.press(Control.DENY)
 
     def choose_cluster(self, number: int) -> CheckView:
         self.select(number)
@@ -103,15 +103,31 @@ class Checker:
 
     def add_hidden(self) -> CheckView:
         """Say that one more fruitlet is on the tree, on a list without missing ones."""
-        return self.press(Control.HIDDEN, Control.CONFIRM)
+        return self.press(Control.DENY, Control.CONFIRM)
 
     def keep_hidden(self, number: int) -> CheckView:
-        self.press(Control.HIDDEN)
-        return self.select(number)
+        self.select(number)
+        return self.press(Control.CONFIRM)
+
+    def reopen(self) -> CheckView:
+        action = self.view.find_action(Control.DENY)
+        assert action is not None and action.label == "Reopen"
+        return self.press(Control.DENY)
+
+    def call_same_cluster(self) -> CheckView:
+        assert self.listed.is_link_in_doubt
+        return self.press(Control.CONFIRM, Control.CONFIRM)
+
+    def call_bare(self) -> CheckView:
+        """Say that the cluster has no fruit, by the shortest way that the list offers."""
+        if self.view.find_action(Control.BARE) is None:
+            self.press(Control.DENY)
+        self.press(Control.BARE)
+        return self.press(Control.CONFIRM) if self.model.is_busy else self.view
 
     def measure(self, point_px: tuple[float, float]) -> CheckView:
         """Point at a fruit without a ring, and fit and use the circle if one is offered."""
-        self.press(Control.MEASURE)
+        self.press(Control.DENY, Control.MEASURE)
         self.tap(point_px)
         if self.press(Control.CONFIRM).circle is not None:
             self.press(Control.LARGER, Control.CONFIRM)

@@ -43,10 +43,10 @@ MAX_FRAMES = 30
 MENU_KEYS = {
     **{"f6": "visits", "i": "device", "f9": "sound", "ctrl+y": "redo", "e": "setup"},
     **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
-    **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
+    **{"a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
 }
 """The keys by which `AppDriver.press` runs the menu's commands, to keep tests short."""
-SHADOWED_KEYS = {"n", "i"}
+SHADOWED_KEYS = {"i"}
 """The keys of the check that `MENU_KEYS` overrides. Pass `menu_keys={}` to press them."""
 _render_update = Compositor.render_update
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()

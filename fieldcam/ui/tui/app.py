@@ -223,6 +223,8 @@ class FieldcamApp(SeasonApp):
 
     def action_sync(self) -> None:
         """Offer to sync to a drive that is plugged in, or to another remote."""
+        if isinstance(self.screen, WalkScreen):  # A Yes for the sync must not confirm a list.
+            self.screen.put_check_away()
         if self.sync is not None:
             self.sync.offer()
 

@@ -32,7 +32,7 @@ DISAGREEMENTS = {
     Disagreement.CALIPERS: "Its caliper entries are not tied to the earlier photos.",
     Disagreement.EARLIER_CHANGED: "The last visit's list was corrected. Check the matches.",
 }
-TAP_HINT = "Tap a fruitlet to add or correct it."
+TAP_HINT = "Confirm the list, or correct it."
 LINK_QUESTION = "Is the ringed fruit in both photos one cluster?"
 
 
@@ -76,11 +76,6 @@ def format_choice(row: ListedFruitlet, view: EntryId) -> str:
     return "Remove it if it is not a fruitlet of this cluster."
 
 
-def format_missing(row: ListedFruitlet) -> str:
-    """Name a fruitlet of the last visit, with its size then."""
-    return f"{row.number}" if row.last_mm is None else f"{row.number} (was {row.last_mm:.1f})"
-
-
 def format_size_before(row: ListedFruitlet) -> str:
     """Format a fruitlet's size on the last visit, or why it had none."""
     assert row.before is not None
@@ -104,12 +99,6 @@ def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:
     if is_whole and listed.missing:
         label += f"; {format_numbers(listed.missing)} fell"
     return label
-
-
-def is_plain_confirmation(listed: FruitletList, is_at_tree: bool) -> bool:
-    """Return whether confirming a list states no fall or bareness, and answers no doubt."""
-    states_fall = is_at_tree and bool(listed.missing)
-    return listed.present > 0 and not (states_fall or _has_doubt(listed))
 
 
 def _has_doubt(listed: FruitletList) -> bool:

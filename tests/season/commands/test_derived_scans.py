@@ -340,12 +340,15 @@ def test_missing_fruitlet_of_an_interrupted_loop_stays_not_seen() -> None:
         check = open_check(visit)
         for _ in range(2):
             assert [row.presence for row in check.listed.missing] == [Presence.NOT_SEEN]
-            assert "fell" not in check.labels[0] and not check.view.find_action(Control.BARE)
+            assert "fell" not in check.labels[0] and not check.press(Control.DENY).find_action(
+                Control.BARE
+            )
+            check.press(Control.BACK)
             check.press(Control.CONFIRM)
             assert visit.now.route.get_state(TAG_ID) is ScanState.MEASURED
             assert [row.presence for row in check.listed.missing] == [Presence.NOT_SEEN]
             assert not check.listed.is_complete and visit.now.visit.scanned == 1
-            check.press(Control.REOPEN)
+            check.reopen()
 
 
 def test_empty_interrupted_loop_is_never_bare() -> None:

@@ -155,7 +155,7 @@ def test_lists_of_a_cluster_are_offered_oldest_first(ann: Crew) -> None:
 def test_gained_fruit_needs_a_check_unless_it_was_hidden(ann: Crew, was_hidden: bool) -> None:
     ann.circle(0, OWN[:4])
     ann.check(0, is_at_tree=True).press(
-        *[Control.HIDDEN, Control.CONFIRM] * was_hidden, Control.CONFIRM
+        *[Control.DENY, Control.CONFIRM] * was_hidden, Control.CONFIRM
     )
     for day in DAYS[1:]:
         ann.circle(day, OWN)
@@ -172,7 +172,7 @@ def test_fruit_after_bare_counts_once_a_person_lifts_that(ann: Crew, lift: str) 
     ann.circle(4, OWN)
     assert ann.list_known_days() == [0] and ann.load(4).needs_check
     if lift == "answer":
-        ann.check(4).press(Control.MATCH, Control.CONFIRM)
+        ann.check(4).press(Control.CONFIRM, Control.CONFIRM, Control.CONFIRM)
     else:
         apply(ann.open(4), do(enter_count, TAG, to_date(4), 5))
     assert ann.list_known_days() == [0, 4] and not ann.load(4).needs_check
@@ -215,7 +215,7 @@ def test_correction_that_a_confirmation_did_not_know_needs_a_check(
 def test_new_fruit_fills_a_hidden_row_or_else_needs_a_check(ann: Crew, is_hidden: bool) -> None:
     ann.circle(0, OWN)
     keys = ann.circle(4, OWN[:4])
-    ann.check(4).press(*[Control.HIDDEN, Control.CONFIRM] * is_hidden, Control.CONFIRM)
+    ann.check(4).press(*[Control.DENY, Control.CONFIRM] * is_hidden, Control.CONFIRM)
     ann.analyze(keys, 4, OWN)
     listed = ann.load(4)
     assert (listed.present, listed.needs_check) == (4 + is_hidden, not is_hidden)
@@ -232,7 +232,7 @@ def test_replaced_list_says_so_until_the_new_one_is_checked(ann: Crew, is_import
         ann.withdraw(keys)
     ann.circle(4, OWN, 8)
     assert (ann.load(4).present, ann.load(4).disagreements) == (5, ("replaced",))
-    assert not ann.check(4).view.find_action(Control.REOPEN)
+    assert ann.check(4).view.find_action(Control.DENY).label == "Correct"
     ann.check(4).press(Control.CONFIRM)
     assert (ann.load(4).present, ann.load(4).needs_check) == (5, False)
 
@@ -278,9 +278,9 @@ def test_stated_falls_outlast_an_edit_until_the_fruit_is_added(ann: Crew) -> Non
     ann.circle(4, OWN[:4])
     ann.check(4).remove(2)
     ann.check(4, is_at_tree=True).press(Control.CONFIRM)
-    ann.check(4).press(Control.REOPEN, Control.CONFIRM)
+    ann.check(4).press(Control.DENY, Control.CONFIRM)
     assert list_falls(ann.load(4)) == [2, 5] and ann.load(4).is_complete
-    ann.check(4).press(Control.REOPEN)
+    ann.check(4).reopen()
     tap(ann.check(4), OWN[3])
     assert list_falls(ann.load(4)) == [5] and ann.load(4).on_tree == 4
 
@@ -314,7 +314,7 @@ def test_accepted_gain_does_not_cover_another_fruit(ann: Crew) -> None:
     ann.circle(4, OWN)
     ann.check(4).press(Control.CONFIRM)
     assert not ann.load(4).needs_check
-    ann.check(0).press(Control.REOPEN)
+    ann.check(0).reopen()
     ann.check(0).remove(2)
     ann.check(0, is_at_tree=True).press(Control.CONFIRM)
     assert ann.load(4).needs_check
@@ -332,7 +332,7 @@ def test_hidden_fruitlet_after_its_stated_fall_needs_a_check(ann: Crew) -> None:
 @pytest.mark.parametrize("has_fallen", [False, True])
 def test_finding_a_hidden_fruitlet_keeps_later_statements(ann: Crew, has_fallen: bool) -> None:
     keys = ann.circle(0, OWN[:4])
-    ann.check(0).press(Control.HIDDEN, Control.CONFIRM)
+    ann.check(0).press(Control.DENY, Control.CONFIRM)
     ann.circle(4, OWN[:4])
     if not has_fallen:
         ann.check(4).keep_hidden(5)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -23,12 +24,13 @@ from fieldcam.types.aiming import Guide
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
 from fieldcam.ui.terminal.appearance import Appearance, ImageStyle
 from fieldcam.ui.terminal.base_app import REPEAT_S
+from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.tui.screens.check_screen import CheckScreen
 from fieldcam.ui.tui.widgets.basic import BigButton
 from fieldcam.ui.tui.widgets.pictures import Picture
 from fieldcam.ui.views.band import Tune
-from fieldcam.ui.views.check_text import format_confirmation, is_plain_confirmation
+from fieldcam.ui.views.check_text import format_confirmation
 from fieldcam.ui.web.presenter import PagePresenter
 from fieldcam.ui.web.protocol import Tap
 from fieldcam.workflows.walk.messages import Done, Measured
@@ -72,7 +74,7 @@ def test_list_is_corrected_and_confirmed_by_keys(incomplete: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))
         check_golden("walk-check-80x24", driven.text)
-        for keys, present in (("up y", 6), ("up x", 5), ("y", 5)):
+        for keys, present in (("up y", 6), ("up n", 5), ("y", 5)):
             await driven.press(*keys.split())
             await run_requests(driven, incomplete)
             assert incomplete.state.fruitlets.present == present
@@ -109,7 +111,7 @@ def test_crosshair_and_circle_work_by_keys(incomplete: Revisited, style: ImageSt
 
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))
-        await driven.press("z", "right", "y")
+        await driven.press("n", "z", "right", "y")
         x, y = await answer(driven)
         assert driven.read("#headline") == "? MEASURE" and driven.get_drawn("#check-picture").crop
         await driven.press("down", "plus", "plus")  # These wait for the first circle's answer.
@@ -145,28 +147,43 @@ def test_check_gives_way_to_aiming_unless_a_step_is_open(incomplete: Revisited) 
 
 
 @pytest.mark.parametrize(
-    ("spheres", "takes_enter"),
-    [(later(ring()), True), (without(later(ring())), False), ([], False)],
-    ids=["plain", "fall", "bare"],
+    "spheres", [later(ring()), without(later(ring())), []], ids=["plain", "fall", "bare"]
 )
-def test_enter_confirms_only_a_plain_list(
-    cluster: Revisited, spheres: list[Sphere], takes_enter: bool
-) -> None:
+def test_only_y_confirms_a_list(cluster: Revisited, spheres: list[Sphere]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(cluster))
-        assert ("Enter" in driven.read("#check-buttons")) is takes_enter
-        await driven.press("pageup", "raise_volume")
-        assert driven.walk.asked == [SHOOT, SHOOT]
+        await driven.press("pageup", "raise_volume", "enter")
+        assert driven.walk.asked == [SHOOT, SHOOT] and "Press Y" in driven.text
         driven.walk.asked.clear()
-        await driven.press("enter")
-        assert bool(driven.walk.asked) is takes_enter
-        if not takes_enter:
-            await driven.press("y")
+        await driven.press("y")
         await run_requests(driven, cluster)
 
     cluster.photograph(cluster.visit, spheres, TURNED)
     drive(SMALL, script)
-    assert cluster.state.fruitlets.is_changed
+    assert cluster.state.fruitlets.is_confirmed
+
+
+def test_keys_of_a_sync_answer_no_check(incomplete: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press("n", "s", "escape", "y", "y")
+        assert not driven.walk.asked
+        await driven.press("c", "y")
+        assert driven.walk.asked
+
+    drive(SMALL, script, create=partial(FieldcamApp, data=incomplete.state.folder))
+
+
+@pytest.mark.parametrize("keys", ["n", "down", "n z", "i", "o c n", "r"])
+def test_undo_closes_an_open_question_and_nothing_else(incomplete: Revisited, keys: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press(*keys.split())
+        assert "Confirm 5" not in driven.read("#check-buttons" if keys != "r" else ".box")
+        await driven.press("u")
+        assert "Confirm 5" in driven.read("#check-buttons")
+
+    assert not drive(SMALL, script, menu_keys={}).walk.asked
 
 
 @pytest.mark.parametrize("keys", ["", "o c"], ids=["walk", "check"])
@@ -174,15 +191,12 @@ def test_habit_never_joins_unlike_clusters(cluster: Revisited, keys: str) -> Non
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(cluster))
         await driven.press(*keys.split())
-        await driven.press("enter", "y")
+        await driven.press("enter", "y", "escape")
         assert not driven.walk.asked
         page = Phone(driven).content
         assert all(button.label.endswith("is wrong") for button in page.main_buttons)
         assert page.other_buttons[-1].label == "Same cluster"
-        await driven.press("question_mark")
-        assert "= Same cluster or fruit, or match" in driven.read(".box")
-        await driven.press("escape")
-        await driven.press("equals_sign")
+        await driven.press("y", "down", "escape", "y", "y")
         await run_requests(driven, cluster)
 
     cluster.photograph(cluster.visit, zigzag(), TURNED)
@@ -203,11 +217,12 @@ def test_button_names_the_doubt_that_it_answers(cluster: Revisited, doubt: dict[
     cluster.photograph(cluster.visit, later(ring()), TURNED)
     plain = cluster.state.fruitlets
     doubted = replace(plain, **doubt)
-    assert is_plain_confirmation(plain, True) and not is_plain_confirmation(doubted, True)
     assert format_confirmation(plain, True) != format_confirmation(doubted, True)
 
 
-@pytest.mark.parametrize("reading", ["8 full_stop 5", "1 2 m m", "1 0 full_stop 5"])
+@pytest.mark.parametrize(
+    "reading", ["8 full_stop 5", "1 2 m m", "0 full_stop 4 i n", "1 0 full_stop 5"]
+)
 def test_enter_after_digits_confirms_nothing(cluster: Revisited, reading: str) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(cluster))
@@ -218,9 +233,8 @@ def test_enter_after_digits_confirms_nothing(cluster: Revisited, reading: str) -
     drive(SMALL, script, menu_keys={})
 
 
-@pytest.mark.parametrize("key", ["enter", "y"])
 def test_button_that_has_just_changed_confirms_nothing(
-    cluster: Revisited, key: str, monkeypatch: pytest.MonkeyPatch
+    cluster: Revisited, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now_s = 0.0
     monkeypatch.setattr(check_screen, "SETTLE_S", REPEAT_S)
@@ -229,15 +243,15 @@ def test_button_that_has_just_changed_confirms_nothing(
     async def script(driven: AppDriver) -> None:
         nonlocal now_s
         await driven.send(conclude(cluster))
-        await driven.press(key)
+        await driven.press("y")
         now_s += 5
         cluster.photograph(cluster.visit, later(ring()), replace(TURNED, orbit_deg=35), view=2)
         await driven.send(conclude(cluster))
-        await driven.press(key)
+        await driven.press("y")
         assert not driven.walk.asked
         now_s += 1
         await driven.send(conclude(cluster), live_frame(Guide.NOTHING, TAG))
-        await driven.press(key)
+        await driven.press("y")
         await run_requests(driven, cluster)
 
     cluster.photograph(cluster.visit, later(ring()), TURNED)
@@ -288,7 +302,7 @@ def test_phone_can_undo_a_confirmation(cluster: Revisited, keys: str, is_bare: b
         await driven.press(*keys.split())
         phone = Phone(driven)
         await phone.tap(
-            *(["More", "It is bare", "It is bare"] if is_bare else ["Confirm 6 fruitlets"])
+            *(["Correct", "It is bare", "It is bare"] if is_bare else ["Confirm 6 fruitlets"])
         )
         await run_requests(driven, cluster)
         assert cluster.state.fruitlets.is_confirmed

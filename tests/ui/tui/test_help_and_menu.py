@@ -32,8 +32,6 @@ NAVIGATION_KEYS = {
 SYNONYMS = {
     **dict.fromkeys(("Use", "Recover", "Go on"), "Yes"),
     "Leave out": "No",
-    "Bare": "Fallen",
-    "Not found": "Hidden",
 }
 """The names that say what a general answer means on one screen."""
 

@@ -138,7 +138,7 @@ def test_empty_clip_asks_whether_its_cluster_is_bare(
         await grower.press("WELCOME", "v")
         await grower.fill_in("Which folder", str(phone.folder / "DCIM"))
         await grower.fill_in("Black square", "North", "27.95", "")
-        await grower.press("2 EMPTY", "f")
+        await grower.press("2 EMPTY", "ctrl+f")
         await grower.press("1 EMPTY", "n")
         await grower.see("skipped")
 

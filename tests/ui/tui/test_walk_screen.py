@@ -75,7 +75,7 @@ KEYS = {
     "r": do(retake),
     "backspace": do(retake),
     "ctrl+y": do(redo),
-    "down x": do(remove, 1),
+    "down n": do(remove, 1),
     "k enter": do(skip_cluster, 12, ""),
     "u": do(undo_last),
     "comma": do(step, -1),

@@ -215,7 +215,7 @@ def test_view_that_was_set_aside_does_not_replace_a_list_that_is_called_bare(
     scan(made, 0, ring())
     check = open_check(scan(made, 0, zigzag(), [10]))
     assert check.listed.present == 6
-    check.press(Control.BARE, Control.CONFIRM)
+    check.call_bare()
     assert check.listed.outcome is ScanOutcome.BARE
     scan(made, 0, zigzag(), [-20])
     assert (check.listed.outcome, check.listed.needs_check) == (ScanOutcome.BARE, True)
@@ -295,9 +295,10 @@ def test_falls_lapse_with_the_retake_of_a_confirmed_list(made: StoredWalk) -> No
     scan(made, 0, ring())
     visit = scan(made, 4, zigzag(), [0])
     check = open_check(visit)
-    check.press(Control.MATCH, Control.CONFIRM)
+    check.call_same_cluster()
+    check.press(Control.CONFIRM)
     assert visit.now.load_list(TAG).count(Presence.FALLEN)
-    check.press(Control.REOPEN)
+    check.reopen()
     apply(visit, do(retake), is_approved=True)
     assert visit.now.route.get_state(TAG) is ScanState.TODO
     assert not visit.now.load_list(TAG).count(Presence.FALLEN)
@@ -343,7 +344,7 @@ def test_bare_needs_an_answer_of_its_own_away_from_the_tree(
     check.press(Control.CONFIRM)
     if not is_at_tree:
         assert check.listed.may_be_bare
-        check.press(Control.BARE, Control.CONFIRM)
+        check.call_bare()
     assert visit.now.route.get_state(TAG) is ScanState.BARE
     assert made.season.load_state(TAG, FIRST_DAY + timedelta(8)) is ScanState.BARE
     assert visit.now.season.get_scan(TAG, visit.now.day).count is None
@@ -370,11 +371,11 @@ def test_hidden_keeps_or_adds_a_fruitlet_and_asks_for_one_view(
     spheres = later(ring(sizes_mm)[:shown])
     check = open_check(scan(made, 4, spheres, range(-40, 41, 10)))
     assert check.listed.next_step not in MOVES
-    check.press(Control.HIDDEN)
+    check.press(Control.DENY)
     assert check.listed.present == shown
     if numbers:
         assert [label.split()[0] for label in check.labels] == numbers
-        check.select(6)
+        check.keep_hidden(6)
     else:
         check.press(Control.CONFIRM)
     assert check.listed.fruitlets[-1].presence is Presence.SEEN
@@ -388,14 +389,17 @@ def test_both_pictures_come_before_any_confirmation(made: StoredWalk, is_same: b
     open_check(scan(made, 0, ring())).press(Control.CONFIRM)
     check = open_check(scan(made, 4, zigzag()))
     view = check.view
-    answer = view.find_action(Control.MATCH)
-    assert answer and answer.label == "Same cluster" and not answer.takes_enter
-    assert view.find_action(Control.CONFIRM) is None and answer not in view.main
+    answer = view.find_action(Control.CONFIRM)
+    assert answer and answer.label == "Same cluster" and answer not in view.main
     assert view.earlier is not None and check.listed.needs_check
     assert not (list_rates(check.listed) or check.listed.count(Presence.FALLEN))
     assert check.listed.may_be_bare
 
-    check.press(Control.MATCH if is_same else Control.EARLIER, Control.CONFIRM)
+    if is_same:
+        check.call_same_cluster()
+    else:
+        check.press(Control.EARLIER)
+    check.press(Control.CONFIRM)
     listed = check.listed
     assert (listed.outcome, listed.next_step) == (ScanOutcome.MEASURED, NextStep.DONE)
     assert bool(listed.count(Presence.FALLEN)) == is_same
@@ -491,7 +495,7 @@ def test_confirmed_list_is_locked_until_it_is_reopened(made: StoredWalk) -> None
             apply(visit, request)
     tap_sphere(check, STRAGGLER)
     assert check.labels == ["Reopen"] and check.listed.present == 6
-    check.press(Control.REOPEN)
+    check.reopen()
     tap_sphere(check, STRAGGLER)
     assert check.listed.present == 7
 

@@ -37,16 +37,13 @@ from fieldcam.workflows.walk.interface import Walk
 from fieldcam.workflows.walk.messages import Measured
 
 CHECK_KEYS = {
-    Control.CONFIRM: ("y", "Yes", "Yes: the large button"),
-    Control.DENY: ("n", "No", "No: the other answer"),
+    Control.CONFIRM: ("y", "Yes", "Yes: it is right"),
+    Control.DENY: ("n", "No", "No: correct it"),
     Control.EARLIER: ("less_than_sign", "Earlier", "The earlier list is wrong"),
-    Control.HIDDEN: ("h", "Hidden", "One is hidden"),
-    Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),
     Control.MEASURE: ("z", "Measure", "Measure a fruit"),
-    Control.MATCH: ("equals_sign", "Match", "Same cluster or fruit, or match"),
+    Control.MATCH: ("equals_sign", "Match", "Match with the last visit"),
     Control.CLUSTER: ("asterisk", "Its cluster", "List the added fruit's whole cluster"),
-    Control.BARE: ("f", "Fallen", "The cluster is bare"),
-    Control.REOPEN: ("l", "Reopen", "Reopen the list"),
+    Control.BARE: ("ctrl+f", "Bare", "The cluster is bare"),
     Control.CLOSE_UPS: ("i", "Close-ups", "Close-ups of both visits"),
     Control.LARGER: ("plus", "Larger", "Make the circle larger"),
     Control.SMALLER: ("minus", "Smaller", "Make the circle smaller"),
@@ -58,7 +55,7 @@ ARROW_BINDINGS = [
     Binding("down", "move(0, 1)", "Next fruitlet", show=False, tooltip="Next fruit"),
 ]
 CHECK_BINDINGS = [
-    Binding("enter", "confirm", "Confirm", show=False, tooltip="Confirm the list"),
+    Binding("enter", "name_yes_key", "Hint", show=False),
     *(
         Binding(keys, f"control('{control}')", name, show=False, tooltip=tooltip)
         for control, (keys, name, tooltip) in CHECK_KEYS.items()
@@ -174,9 +171,8 @@ class CheckingPage(Page):
     def list_shown_actions(self) -> set[str]:
         """Return the actions whose keys the check shows, and that need no further explanation."""
         buttons = self.check_view.list_buttons(MAX_BUTTONS) if self.check_view else ()
-        buttons = [button for button in buttons if button.control is not Control.MATCH]
         controls = (f"control('{button.control}')" for button in buttons)
-        return {"confirm", *controls, *(binding.action for binding in ARROW_BINDINGS)}
+        return {*controls, *(binding.action for binding in ARROW_BINDINGS)}
 
     def show_measured(self, measured: Measured) -> None:
         """Pass the answer to a measurement by hand to the check."""
@@ -191,37 +187,26 @@ class CheckingPage(Page):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer only the keys that the check has an action for."""
         view = self.check_view
-        if action in ("confirm", "control", "move") and view is None:
+        if action in ("control", "move") and view is None:
             return False
         if action == "control" and view and view.find_action(Control(str(parameters[0]))) is None:
             return False
         return super().check_action(action, parameters)
 
     def on_key(self, event: Key) -> None:
-        """Notice a typed number and its unit, which end with any key that is not text."""
-        if event.is_printable:
-            if self._has_digits and event.key.lower() in UNIT_LETTERS:
-                event.stop()
-            self._has_digits |= event.key.isdigit()
-            return
-        if self._has_digits and event.key == "enter":
+        """Ignore the unit of a typed number, which ends with any key that is not text."""
+        if self._has_digits and event.key.lower() in UNIT_LETTERS:
             event.stop()
-            self._button_changed_s = monotonic()  # Some calipers send a second Enter.
-            self.show_notice(Notice("This screen takes no typed numbers.", bad=True))
-        self._has_digits = False
+        self._has_digits = event.is_printable and (self._has_digits or event.key.isdigit())
 
     def on_screen_resume(self) -> None:
         """Ignore a repetition of the key that closed the screen above."""
         self._button_changed_s = monotonic()
 
-    def action_confirm(self) -> None:
-        """Press the large button, unless it states too much for a key that remotes send."""
-        action = self.check_view and self.check_view.find_action(Control.CONFIRM)
-        if action and action.takes_enter:
-            self._press(action)
-        elif action:
-            key = self._find_key(Control.CONFIRM)
-            self.show_notice(Notice(f'Press {key} or tap the button for "{action.label}".'))
+    def action_name_yes_key(self) -> None:
+        """Answer Enter with a hint. It records nothing, because remotes and calipers send it."""
+        if self.check_view and (action := self.check_view.find_action(Control.CONFIRM)):
+            self.show_notice(Notice(f'Press Y or tap the button for "{action.label}".'))
 
     def action_control(self, control: str) -> None:
         """Run the action with a role."""
@@ -305,7 +290,7 @@ class CheckScreen(CheckingPage):
         "Click a gray ring to add it, a numbered one to remove, measure or match it.\n"
         "Away from the tree, a confirmation does not say what fell."
     )
-    DATA_ACTIONS = frozenset({"confirm", "control", "undo", "redo"})
+    DATA_ACTIONS = frozenset({"control", "undo", "redo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
         Binding("tab", "next_list", "Next", priority=True, tooltip="Next list to check"),

@@ -75,7 +75,7 @@ class ImportScreen(FullScreen):
         Binding("pageup", "read(-1)", "Less", show=False, priority=True, tooltip="Earlier notes"),
         Binding("y", "use", "Use", tooltip="Use this loop, and not the other"),
         Binding("n", "leave_out", "Leave out", tooltip="Leave this loop out"),
-        Binding("f", "bare", "Bare", tooltip="All of this cluster's fruit has fallen"),
+        Binding("ctrl+f", "bare", "Bare", tooltip="All of this cluster's fruit has fallen"),
         Binding("ctrl+d", "redate", "Day", tooltip="Give this loop another day"),
         Binding("at", "move", "Block", tooltip="Give this loop another block"),
         Binding("o", "leave('ROUTE')", "Route", tooltip="See the clusters"),
@@ -373,7 +373,7 @@ def _build_band(report: ImportReport) -> Band:
         sentence = "Select each, read why it is held back, and answer with a key below."
         return Band(Tone.ASK, f"? {len(report.held)} HELD", sentence)
     if empty := [row for row in report.rows if row.empty_photo]:
-        sentence = "No fruit was found. Press F if the cluster is bare, or N and film it again."
+        sentence = "No fruit was found. Press Ctrl+F if it is bare, or N and film it again."
         return Band(Tone.ASK, f"? {len(empty)} EMPTY", sentence)
     if not (report.scans or report.retakes):
         return Band(Tone.BAD, "✗ NOTHING", "No cluster could be measured.")

@@ -351,8 +351,14 @@ class WalkScreen(RoutePage, CheckingPage):
             if self.view is None or self.view.is_camera_failing or not self.view.awaits_views:
                 self.call_later(self.run_action, "app.start")
         elif not self.go_back():
-            self._wants_check = False
-            self.redraw()
+            self.put_check_away()
+
+    def put_check_away(self) -> None:
+        """Close the check with all its steps, so that no key answers it."""
+        while self.go_back():
+            pass
+        self._wants_check = False
+        self.redraw()
 
     def action_undo(self) -> None:
         """Close the check's open question, or else undo the operator's last step."""

@@ -83,9 +83,7 @@ class CheckPanel(Vertical):
             button.display = index < len(self._actions)
         for button, action in zip(self._buttons, self._actions, strict=False):
             label = action.label
-            if action.takes_enter:
-                label = f"Enter  {label}"
-            elif action.control is not None and action.control not in KEYLESS_LABELS:
+            if action.control is not None and action.control not in KEYLESS_LABELS:
                 label = f"{find_key(action.control)} {label}"
             if button.label != label:
                 button.label = label

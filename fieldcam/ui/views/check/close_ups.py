@@ -103,14 +103,14 @@ class PairReview:
         )
 
     def _ask(self, pair: FruitletPair) -> tuple[Band, tuple[Action, ...]]:
-        """Return the question about a pair with its answers, none of which has the key for Yes."""
+        """Return the question about a pair with its answers."""
         assert self._browser.photos is not None
         if self._is_finished:  # One press too many must not reach the button that confirms.
             return Band(Tone.GOOD, "✓ CLOSE-UPS", "That was the last one."), ()
         row = pair.now.row
         before = pair.before
         headline = f"NUMBER {row.number}"
-        go_on = Action(Control.MATCH, "Next", self._go_on, is_repeatable=True)
+        go_on = Action(Control.CONFIRM, "Next", self._go_on, is_repeatable=True)
         if before is None or not row.refs:
             sentence = "It has no earlier photo." if row.refs else "No photo of this visit has it."
             return Band(Tone.PLAIN, f"○ {headline}", sentence), (go_on,)
@@ -127,7 +127,7 @@ class PairReview:
             return Band(Tone.ASK, f"? {headline}", sentence), (
                 Action(Control.MATCH, "Match", rematch),
             )
-        same = Action(Control.MATCH, "Same", partial(self._accept, row), needs_look=True)
+        same = Action(Control.CONFIRM, "Same", partial(self._accept, row), needs_look=True)
         sentence = "Its match is uncertain. Is it the same fruitlet?"
         return Band(Tone.ASK, f"? {headline}", sentence), (same, different)
 

@@ -31,7 +31,8 @@ from fieldcam.workflows.walk.messages import Measured
 class _Question(StrEnum):
     """A step that needs no data of its own."""
 
-    WHICH_HIDDEN = "which_hidden"
+    CORRECT = "correct"
+    SAME_CLUSTER = "same_cluster"
     BARE = "bare"
     REOPEN = "reopen"
 
@@ -88,7 +89,7 @@ class ListCheck:
             self._send(checks.include, self._browser.shown, target, self._pick_sought())
         elif target is not None:
             self.select(target)
-        elif step in (None, _Question.WHICH_HIDDEN) or self._pick_sought():
+        elif step in (None, _Question.CORRECT) or self._pick_sought():
             self._point_at(point_px)
         else:
             self._step = None
@@ -111,12 +112,9 @@ class ListCheck:
 
     def select(self, number: int) -> None:
         """Act on a tap on the row of the fruitlet with a number."""
-        row = self._browser.listed.find(number)
         if isinstance(self._step, Matching):
             self._step.select(number)
-        elif self._step is _Question.WHICH_HIDDEN and row in self._browser.listed.missing:
-            self._send(checks.add_hidden, self._browser.shown, number)
-        elif row is not None:
+        elif self._browser.listed.find(number) is not None:
             self._step = None if self._step == number else number
 
     def move(self, right: int, down: int) -> None:
@@ -152,9 +150,7 @@ class ListCheck:
     def _select_next(self, by: int) -> None:
         listed = self._browser.listed
         targets: list[_Step] = [row.number for row in listed.fruitlets if row.is_listed]
-        if self._step is _Question.WHICH_HIDDEN:
-            targets = [row.number for row in listed.missing]
-        elif not listed.is_confirmed:
+        if not listed.is_confirmed:
             gray = list_unlisted(self._browser.photo, listed)
             targets += [DetectionRef(self._browser.photo.id, fruitlet.id) for fruitlet in gray]
         if targets:
@@ -238,39 +234,31 @@ class ListCheck:
         listed = self._browser.listed
         close_ups = Action(Control.CLOSE_UPS, "Close-ups", self._open_pairs)
         rare = [close_ups] if _has_pairs(listed) else []
-        ask_if_bare = Action(Control.BARE, "It is bare", partial(self._open, _Question.BARE))
-        bare = () if listed.is_partial else (ask_if_bare,)
         reopen = self._offer_reopen()
         if listed.is_confirmed:
             is_open = not listed.present and listed.outcome is ScanOutcome.UNKNOWN
-            return replace(view, others=bare if is_open else (), rare=(*rare, reopen))
+            return replace(view, others=self._offer_bare() if is_open else (), rare=(*rare, reopen))
 
         label = text.format_confirmation(listed, self._is_at_tree)
         confirm = partial(self._send, checks.confirm_list, self._browser.shown, self._is_at_tree)
-        others = [
-            Action(Control.HIDDEN, "One is hidden", partial(self._open, _Question.WHICH_HIDDEN))
-        ]
+        others = [Action(Control.DENY, "Correct", partial(self._open, _Question.CORRECT))]
         if listed.ambiguity is Ambiguity.OTHER_CLUSTER:
-            others = [*bare, reopen]
-        elif listed.present and listed.ambiguity is None:
-            rare += bare
-        elif listed.present or not self._is_at_tree:
-            others += bare
+            others = [*self._offer_bare(), reopen]
         uncertain = [
             row for row in listed.fruitlets if row.is_uncertain and checks.can_match(row, listed)
         ]
         if uncertain:
             rare.append(self._offer_match(uncertain[0]))
-        center_px, _ = self._browser.window
-        point = partial(self._point_at, center_px)
-        rare.append(Action(Control.MEASURE, "Point at a fruit", point))
-        takes_enter = text.is_plain_confirmation(listed, self._is_at_tree)
-        main = (Action(Control.CONFIRM, label, confirm, takes_enter),)
+        main = (Action(Control.CONFIRM, label, confirm),)
         return replace(view, main=main, others=tuple(others), rare=tuple(rare))
+
+    def _offer_bare(self) -> tuple[Action, ...]:
+        ask = Action(Control.BARE, "It is bare", partial(self._open, _Question.BARE))
+        return () if self._browser.listed.is_partial else (ask,)
 
     def _offer_reopen(self) -> Action:
         reopen = partial(self._send, checks.reopen, self._browser.shown)
-        return Action(Control.REOPEN, "Reopen", reopen)
+        return Action(Control.DENY, "Reopen", reopen)
 
     def _offer_match(self, row: ListedFruitlet) -> Action:
         return Action(Control.MATCH, "Match", partial(self.open_match, row.number))
@@ -278,7 +266,7 @@ class ListCheck:
     def _show_link_question(self, view: CheckView) -> CheckView:
         listed = self._browser.listed
         shown = self._browser.shown
-        same = partial(self._send, checks.mark_same_cluster, shown)
+        same = partial(self._open, _Question.SAME_CLUSTER)
         wrong = partial(self._send, checks.mark_other_cluster, shown)
         is_after_bare = listed.ambiguity is Ambiguity.AFTER_BARE
         days = [shown.day]
@@ -293,9 +281,9 @@ class ListCheck:
         label = "Not bare" if is_after_bare else "Same cluster"
         others = (
             Action(Control.BARE, "It is bare", bare, needs_look=True),
-            Action(Control.MATCH, label, same, needs_look=True),
+            Action(Control.CONFIRM, label, same, needs_look=True),
         )
-        band = Band(Tone.ASK, "? SAME CLUSTER", text.format_reason(listed))
+        band = Band(Tone.ASK, "? CHECK", text.format_reason(listed))
         return replace(self._browser.compare(view), band=band, main=main, others=others)
 
     def _show_question(self, view: CheckView, question: _Question) -> CheckView:
@@ -309,16 +297,33 @@ class ListCheck:
                 Control.CONFIRM, "It is bare", partial(self._send, checks.call_bare, shown)
             )
             return replace(view, band=band, main=(bare,))
-        if not (missing := self._browser.listed.missing):
-            band = Band(Tone.ASK, "? HIDDEN", "Does the cluster have one more fruitlet?")
-            add = Action(Control.CONFIRM, "One more", partial(self._send, checks.add_hidden, shown))
-            return replace(view, band=band, main=(add,))
-        control = Control.CONFIRM if len(missing) == 1 else None
-        choices = tuple(
-            Action(control, text.format_missing(row), partial(self.select, row.number))
+        if question is _Question.SAME_CLUSTER:  # A Yes by habit must not join two clusters.
+            band = Band(Tone.ASK, "? SAME CLUSTER", "Has this tag been on the same spur all along?")
+            join = partial(self._send, checks.mark_same_cluster, shown)
+            same = Action(Control.CONFIRM, "Same spur", join, needs_look=True)
+            return replace(self._browser.compare(view), band=band, main=(same,))
+        return self._show_corrections(view)
+
+    def _show_corrections(self, view: CheckView) -> CheckView:
+        """Offer the corrections that begin at no ring."""
+        missing = self._browser.listed.missing
+        hide = partial(self._send, checks.add_hidden, self._browser.shown)
+        hidden = tuple(
+            Action(
+                Control.CONFIRM if len(missing) == 1 else None,
+                f"{row.number} is hidden",
+                partial(hide, row.number),
+            )
             for row in missing
         )
-        return replace(view, band=Band(Tone.ASK, "? HIDDEN", "Which one is hidden?"), main=choices)
+        center_px, _ = self._browser.window
+        point = Action(Control.MEASURE, "Point at one", partial(self._point_at, center_px))
+        return replace(
+            view,
+            band=Band(Tone.ASK, "? CORRECT", "Select a wrong fruitlet, or add one that it lacks."),
+            main=hidden or (Action(Control.CONFIRM, "One is hidden", hide),),
+            others=(point, *self._offer_bare(), *view.others),
+        )
 
     def _show_row(self, view: CheckView, number: int) -> CheckView:
         row = self._browser.listed.find(number)
@@ -331,9 +336,7 @@ class ListCheck:
             actions.append(self._offer_reopen())
         elif checks.can_remove(row):
             sentence = text.format_choice(row, self._browser.photo.id)
-            actions.append(
-                Action(Control.REMOVE, "Remove", partial(self._send, checks.remove, pick))
-            )
+            actions.append(Action(Control.DENY, "Remove", partial(self._send, checks.remove, pick)))
             if row.refs and not self._browser.photo.capture.taken.is_phone:
                 actions.append(Action(Control.MEASURE, "Measure", partial(self._measure_row, row)))
             if row.refs and row.is_added:
@@ -345,7 +348,7 @@ class ListCheck:
         else:
             sentence = "It was not found. If the photo shows it, tap it there."
             keep = partial(self._send, checks.add_hidden, shown, number)
-            actions.append(Action(Control.HIDDEN, "It is hidden", keep))
+            actions.append(Action(Control.CONFIRM, "It is hidden", keep))
         if not (row.refs or self._browser.listed.is_confirmed):
             actions.append(Action(Control.MEASURE, "Point at it", partial(self._measure_row, row)))
         band = Band(Tone.ASK, f"? NUMBER {number}", sentence)

@@ -175,7 +175,7 @@ class HandMeasurement:
             view,
             subject=(view.subject, stage),
             band=Band(Tone.ASK, "? POINT", "Put the crosshair on the fruit, or go back."),
-            main=(Action(Control.CONFIRM, label, measure, takes_enter=True),),
+            main=(Action(Control.CONFIRM, label, measure),),
         )
 
     def _show_fitting(self, view: CheckView, stage: _Fitting) -> CheckView:
@@ -186,7 +186,7 @@ class HandMeasurement:
         if outline is not None and stage.is_fitted:
             size = f"{outline.detection.diameter_mm:.1f} mm"
             use = partial(self._send, checks.add_outline, outline, stage.pick)
-            main = (Action(Control.CONFIRM, f"Use {size}", use, takes_enter=True),)
+            main = (Action(Control.CONFIRM, f"Use {size}", use),)
         elif outline is None and stage.measured is not None:
             sentence = (
                 f"{stage.measured.problem or 'It has no depth.'} Go back, and try another photo."

@@ -17,15 +17,14 @@ class Control(StrEnum):
     """The role of an action, which decides its key."""
 
     CONFIRM = "confirm"
+    """Yes to what the band asks or the picture shows."""
     DENY = "deny"
+    """No to the same: the list, the selected fruit or the match is wrong."""
     EARLIER = "earlier"
-    HIDDEN = "hidden"
     BARE = "bare"
-    REMOVE = "remove"
     MEASURE = "measure"
     MATCH = "match"
     CLUSTER = "cluster"
-    REOPEN = "reopen"
     CLOSE_UPS = "close_ups"
     LEFT = "left"
     RIGHT = "right"
@@ -42,8 +41,6 @@ class Action:
     """None if it is one of several choices, which has no key."""
     label: str
     run: Callable[[], object]
-    takes_enter: bool = False
-    """Whether Enter runs it too. Remotes and calipers send Enter, so few actions may."""
     needs_look: bool = False
     """Whether it states what the pictures show, so that they must have been there for a moment."""
     is_repeatable: bool = False
@@ -118,10 +115,8 @@ class CheckView:
         return band if self.band is None or band.tone is Tone.BAD else self.band
 
     def list_buttons(self, limit: int) -> list[Action]:
-        """Return the actions that get one of a terminal's buttons. The others have only a key."""
-        shown = Control.REOPEN, Control.CLOSE_UPS, Control.MATCH
-        rare = [action for action in self.rare if action.control in shown]
-        actions = [*self.main, *self.others, *rare]
+        """Return the actions that get one of a terminal's buttons."""
+        actions = [*self.main, *self.others, *self.rare]
         return [*actions[: limit - len(self.steps)], *self.steps]
 
     def find_action(self, control: Control) -> Action | None:
