@@ -131,6 +131,8 @@ class Stop:
     """Whether a person counted its fruitlets on this visit, or confirmed its list at the tree."""
     is_confirmed: bool = False
     """Whether a person has confirmed its list of this visit."""
+    needs_check: bool = False
+    """Whether its list of this visit does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,6 +158,17 @@ class WalkRoute:
             and not (stop.is_counted or stop.is_calipered)
             and stop.state not in (ScanState.SKIPPED, ScanState.BARE)
         ]
+
+    @property
+    def unchecked(self) -> list[int]:
+        """The tags whose lists of this visit need a check, which need not be at the tree."""
+        return [stop.tag_id for stop in self.stops if stop.needs_check]
+
+    @property
+    def retakes(self) -> list[int]:
+        """The tags that are still due although they were photographed, and need another loop."""
+        begun = (stop for stop in self.stops if stop.has_photos and stop.state.is_due)
+        return [stop.tag_id for stop in begun if not stop.needs_check]
 
     def find_stop(self, tag_id: int) -> Stop | None:
         """Return the route's entry for a tag's cluster, or None if it is not on the route."""

@@ -227,6 +227,18 @@ class FruitletList:
     """The last earlier day whose list counts and has photographed fruit."""
     next_number: int = 1
     """A number that none of the cluster's fruitlets has had on any visit."""
+    counted: int | None = None
+    """A count by eye that differs from it, unless a person has confirmed the list since."""
+
+    def with_count(self, count: int | None) -> FruitletList:
+        """Return the list given a count that no confirmation has answered, if there is one."""
+        if not (count and self.used) or count == self.present:
+            return self
+        step, final_step = (
+            NextStep.CONFIRM if step is NextStep.DONE else step
+            for step in (self.next_step, self.final_step)
+        )
+        return replace(self, counted=count, next_step=step, final_step=final_step)
 
     def build_expectation(self, tag_id: int | None, is_followed: bool) -> Expectation:
         """Return where to search the scan's next view.
@@ -275,7 +287,7 @@ class FruitletList:
         """Whether a camera's list is ambiguous, incomplete or changed, and is not confirmed."""
         if self.is_interrupted or not self.used:
             return False
-        if self.disagreements:
+        if self.disagreements or self.counted is not None:
             return True
         if self.is_confirmed:
             return self.is_link_in_doubt

@@ -130,9 +130,7 @@ def store_list(
     return message
 
 
-def include(
-    visit: OpenVisit, shown: ShownList, ref: DetectionRef, pick: Pick | None = None
-) -> str:
+def include(visit: OpenVisit, shown: ShownList, ref: DetectionRef, pick: Pick | None = None) -> str:
     """Put an unlisted fruit on the list with all of its views, as any picked row without one."""
     editable = _open_current(visit, shown)
     check_unlocked(editable.listed)
@@ -283,7 +281,8 @@ def confirm_list(visit: OpenVisit, shown: ShownList, is_at_tree: bool) -> Comman
     if is_at_tree and not (listed.present or listed.is_partial):
         return call_bare(visit, shown)
     check_unlocked(listed)
-    return _store_confirmation(visit, shown, editable.confirm(is_at_tree))
+    is_count = is_at_tree and not listed.is_partial
+    return _store_confirmation(visit, shown, editable.confirm(is_at_tree), is_count)
 
 
 def call_bare(visit: OpenVisit, shown: ShownList) -> CommandOutcome:
@@ -357,8 +356,13 @@ def _open_unchanged(visit: OpenVisit, shown: ShownList) -> EditableList:
     return editable
 
 
-def _store_confirmation(visit: OpenVisit, shown: ShownList, edited: EditableList) -> CommandOutcome:
-    """Store a confirmed list, say what follows from it, and end the scan if it is today's."""
+def _store_confirmation(
+    visit: OpenVisit, shown: ShownList, edited: EditableList, is_count: bool = False
+) -> CommandOutcome:
+    """Store a confirmed list, say what follows from it, and end the scan if it is today's.
+
+    `is_count` says whether the person has compared the whole list with the tree.
+    """
     listed = edited.listed
     name = cluster_name(shown.tag_id).capitalize()
     summary = f"confirmed {format_count(listed.present, 'fruitlet')}"
@@ -374,6 +378,11 @@ def _store_confirmation(visit: OpenVisit, shown: ShownList, edited: EditableList
     warned = [view for view in views if view.has_unseen_warning and view.id in listed.used]
     if warned:
         message += " Its photos are used despite their warning."
-    kept = (events.Kept(view.id) for view in warned)
-    message += store_list(visit, shown.tag_id, edited, summary, *kept)
+    others: list[events.Event] = [events.Kept(view.id) for view in warned]
+    count = visit.now.season.get_scan(shown.tag_id, shown.day).count
+    if is_count and count and count != listed.present:
+        visit_id = visit.get_id_on(shown.day, shown.tag_id)
+        others.append(events.Counted(visit_id, shown.tag_id, listed.present))
+        message += f" That replaces the count of {count}."
+    message += store_list(visit, shown.tag_id, edited, summary, *others)
     return CommandOutcome(message, finished=shown.tag_id if shown.day == visit.now.day else None)

@@ -54,7 +54,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     if fruitlets == listed.present:
         return CommandOutcome(f"{name}: counted {counted}, as listed.")
     return CommandOutcome(
-        f"{name}: counted {counted}, but {listed.present} listed. Repair the list."
+        f"{name}: counted {counted}, but {listed.present} listed. Correct the list."
     )
 
 

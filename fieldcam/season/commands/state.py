@@ -179,7 +179,7 @@ class WalkState:
 
     @property
     def due_tag(self) -> int | None:
-        """The current cluster if it is due, or else the next one that is, if any."""
+        """The current cluster if it is due, or else an open retake or the next one, if any."""
         if self.tag_id is not None and self.scan_state.is_due:
             return self.tag_id
-        return self.next_tag
+        return next(iter(self.route.retakes), self.next_tag)

@@ -48,11 +48,14 @@ class ClusterLists:
     """Those that the tracker has just proposed."""
     unreadable: tuple[EntryId, ...] = ()
     """The captures that the tracker lacked, because their result is missing or corrupted."""
+    counts: Mapping[date, int | None] = field(default_factory=dict)
+    """The `Scan.open_count` of each day."""
 
     @cached_property
     def all_by_day(self) -> dict[date, FruitletList]:
         """The fruitlet list of each of `stored`."""
-        return list_visits(self.stored)
+        lists = list_visits(self.stored)
+        return {day: listed.with_count(self.counts.get(day)) for day, listed in lists.items()}
 
     @cached_property
     def by_day(self) -> dict[date, FruitletList]:
@@ -108,7 +111,8 @@ def read_lists(
         last = basis, stored.is_known, [(row.number, row.pixels) for row in stored.rows]
     view_ids = (view.id for scan in scans for view in scan.views)
     unreadable = () if views is None else tuple(key for key in view_ids if key not in views)
-    return ClusterLists(lists, bases, tuple(unsaved), unreadable)
+    counts = {scan.day: scan.open_count for scan in scans}
+    return ClusterLists(lists, bases, tuple(unsaved), unreadable, counts)
 
 
 def _digest_scan(season: Season, scan: Scan, last: object) -> str:

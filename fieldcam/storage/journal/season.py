@@ -543,6 +543,14 @@ class Scan:
         return None if counted is None else counted.fruitlets
 
     @property
+    def open_count(self) -> int | None:
+        """Its count, unless a person has confirmed its list since."""
+        counts = self.facts.select(events.Counted)
+        confirmed = self.stored_list if self.checked.confirmation is not None else None
+        is_answered = counts and confirmed and confirmed.entry.has_seen(counts[-1].entry)
+        return None if is_answered else self.count
+
+    @property
     def is_counted(self) -> bool:
         """Whether a person typed its count, or confirmed its list at the tree."""
         return self.count is not None or self.checked.confirmation is Confirmation.COMPLETE

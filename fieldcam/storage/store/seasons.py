@@ -227,6 +227,7 @@ class StoredSeason(Season):
                 is_confirmed=scan.checked.confirmation is not None,
                 is_to_count=tag_id in to_count,
                 is_counted=scan.is_counted,
+                needs_check=bool(scan.views) and day in self.load_lists(tag_id).unchecked,
             )
             stops.append(stop)
         return WalkRoute(tuple(stops), self.is_planned)

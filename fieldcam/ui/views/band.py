@@ -62,6 +62,7 @@ class ControlNames:
 
     photo: str
     count: str
+    skip: str
     next_list: str
     resume: str
     answer: str
@@ -73,5 +74,5 @@ class ControlNames:
         return f"Press /{self.keyboard} and choose {name}"
 
 
-KEYS = ControlNames("Space", "#", "Tab", "/ and choose Pause", "A to answer", "")
-BUTTONS = ControlNames("Photo", "Count", "Next list", "Resume", "Answer", " on the laptop")
+KEYS = ControlNames("Space", "#", "K", "Tab", "/ and choose Pause", "A to answer", "")
+BUTTONS = ControlNames("Photo", "Count", "Skip", "Next list", "Resume", "Answer", " on the laptop")

@@ -32,7 +32,7 @@ DISAGREEMENTS = {
     Disagreement.CALIPERS: "Its caliper entries are not tied to the earlier photos.",
     Disagreement.EARLIER_CHANGED: "The last visit's list was corrected. Check the matches.",
 }
-TAP_HINT = "Confirm the list, or correct it."
+CHECK_HINT = "Confirm the list, or correct it."
 LINK_QUESTION = "Is the ringed fruit in both photos one cluster?"
 
 
@@ -42,23 +42,25 @@ def format_reason(listed: FruitletList) -> str:
         return f"{AMBIGUITIES[listed.ambiguity]} Is the ringed fruit its own?"
     if listed.is_link_in_doubt:
         return LINK_QUESTION
+    if listed.counted is not None:
+        return f"The count is {listed.counted}, but the list has {listed.present}. {CHECK_HINT}"
     if listed.disagreements:
         gained = [row for row in listed.fruitlets if row.is_gained]
         numbers = format_numbers(gained) if gained else "some of its fruit"
-        return f"{DISAGREEMENTS[listed.disagreements[0]].format(gained=numbers)} {TAP_HINT}"
+        return f"{DISAGREEMENTS[listed.disagreements[0]].format(gained=numbers)} {CHECK_HINT}"
     if listed.ambiguity is not None:
-        return f"{AMBIGUITIES[listed.ambiguity]} {TAP_HINT}"
+        return f"{AMBIGUITIES[listed.ambiguity]} {CHECK_HINT}"
     if listed.is_empty:
         return "No fruitlet was found. Tap any that you see."
     if unsized := [row for row in listed.unsettled if row.is_present]:
         verb = "have" if len(unsized) > 1 else "has"
-        return f"{format_numbers(unsized).capitalize()} {verb} no size. {TAP_HINT}"
+        return f"{format_numbers(unsized).capitalize()} {verb} no size. {CHECK_HINT}"
     if missing := listed.unsettled:
         verb = "were" if len(missing) > 1 else "was"
-        return f"{format_numbers(missing).capitalize()} {verb} not found. {TAP_HINT}"
+        return f"{format_numbers(missing).capitalize()} {verb} not found. {CHECK_HINT}"
     if listed.is_changed:
         return "Confirm the list once it is right."
-    return f"Few angles were usable, so one may be hidden. {TAP_HINT}"
+    return f"Few angles were usable, so one may be hidden. {CHECK_HINT}"
 
 
 def name_unsettled(listed: FruitletList) -> str:
@@ -105,7 +107,7 @@ def _has_doubt(listed: FruitletList) -> bool:
     """Return whether confirming overrules a doubt, such as a short loop or an import's warning."""
     is_left_out = listed.outcome is ScanOutcome.UNKNOWN
     is_disputed = listed.ambiguity is not None or bool(listed.disagreements)
-    return is_left_out or is_disputed
+    return is_left_out or is_disputed or listed.counted is not None
 
 
 def format_wrong(day: date) -> str:

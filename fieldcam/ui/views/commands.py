@@ -107,7 +107,7 @@ def list_walk_commands(
         main = take(first, pause) if state.question is None else take("Answer")
         return Commands(main, take("Retake", *undo), take(*effects))
     frequent = ["Answer", "Resume", "Retake", *undo]
-    if text.is_count_due(state):
+    if state.fruitlets.is_confirmed and state.tag_id in state.route.uncounted:
         frequent.append("Count")
     return Commands((), take(*(label for label in frequent if label in effects)), take(*effects))
 

@@ -10,7 +10,7 @@ from fieldcam.season.queries.checks import OpenedCheck
 from fieldcam.types import SizeSource
 from fieldcam.types.fruitlet_lists import ScanOutcome
 from fieldcam.ui.views.band import Band, ControlNames, Tone
-from fieldcam.ui.views.check_text import TAP_HINT
+from fieldcam.ui.views.check_text import format_reason
 from fieldcam.ui.views.walk_text import build_check_band, name_place
 
 
@@ -53,8 +53,8 @@ class ReviewView:
             return Band(Tone.PLAIN, "○ NO PHOTOS", f"This visit has no usable photo. {left}")
         listed = self.opened.photos.shown.listed
         if listed.needs_check:
-            return build_check_band(listed)
+            return build_check_band(format_reason(listed))
         if not listed.is_confirmed:
-            return Band(Tone.GOOD, "✓ DONE", f"{TAP_HINT} {left}")
+            return Band(Tone.GOOD, "✓ DONE", left)
         headline = "✓ BARE" if listed.outcome is ScanOutcome.BARE else "✓ CONFIRMED"
         return Band(Tone.GOOD, headline, left)

@@ -6,14 +6,14 @@ from datetime import date
 from fieldcam._util.text import format_count, format_day
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth, Question
-from fieldcam.season.commands.route_text import format_unfinished
+from fieldcam.season.commands.route_text import format_labels, format_unfinished
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.types import Answer, Presence, Status, WalkRoute, cluster_name
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 from fieldcam.ui.views.band import KEYS, Band, ControlNames, Tone, Tune
-from fieldcam.ui.views.check_text import format_reason, format_tally, name_unsettled
+from fieldcam.ui.views.check_text import CHECK_HINT, format_reason, format_tally, name_unsettled
 from fieldcam.ui.views.scan_phase import ScanPhase, find_scan_phase
 
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
@@ -34,9 +34,8 @@ def build_band(
         return error
     if state.question is not None:
         return build_waiting_band(state.question, names)
-    band = (
-        _guide_aim(state, cue, names) or _find_activity(state) or _describe_scan(state, cue, names)
-    )
+    band = _guide_aim(state, cue, names) or _find_activity(state)
+    band = band or _name_other_chores(_describe_scan(state, cue, names), state, names)
     if not is_paused:
         return band
     if band.is_result:
@@ -76,14 +75,13 @@ def format_question_label(question: Question) -> str:
 
 def build_covered_band(state: WalkState, cover: str) -> Band:
     """Return the band of a walk that waits behind `cover`, such as "the Forecast screen"."""
-    if state.route.is_complete and state.route.planned:
-        return Band(Tone.GOOD, "✓ ALL DONE", f"The laptop shows {cover}.")
+    if _is_walk_over(state):
+        return replace(build_end_band(state), sentence=f"The laptop shows {cover}.")
     return Band(Tone.PLAIN, "○ PAUSED", f"The walk waits while the laptop shows {cover}.")
 
 
-def build_check_band(listed: FruitletList) -> Band:
-    """Return the band for a list that a person should check."""
-    sentence = format_reason(listed)
+def build_check_band(sentence: str) -> Band:
+    """Return the band for a list that a person should check, with the reason."""
     return Band(Tone.ASK, "? CHECK", sentence, "", Tune.QUESTION, "check", is_result=True)
 
 
@@ -134,19 +132,32 @@ def _describe_scan(state: WalkState, cue: Cue | None, names: ControlNames) -> Ba
             return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", has_photos)
         case ScanPhase.INTERRUPTED:
             sentence = f"The loop covered too little. Circle tag {state.tag_id} again."
-            return Band(Tone.ASK, "✗ RETAKE", sentence, "✗ AGAIN", Tune.ERROR, "again")
+            return Band(Tone.ASK, "✗ RETAKE", sentence, "✗ RETAKE", Tune.ERROR, "retake")
         case ScanPhase.UNSEEN_WARNING:
-            sentence = "An imported photo has a warning. Confirm the list to use it anyway."
-            return Band(Tone.ASK, "? CONFIRM", sentence, is_result=True)
+            return build_check_band("An imported photo has a warning. Confirm the list to use it.")
         case ScanPhase.OTHER_FRUIT:
             sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
-            return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
+            return Band(Tone.ASK, "✗ RETAKE", sentence, is_result=True)
         case ScanPhase.NEEDS_VIEW:
             return _ask_for_view(state, cue, names)
         case ScanPhase.NEEDS_CHECK:
-            return build_check_band(listed)
+            return build_check_band(format_reason(listed))
         case ScanPhase.DONE:
             return _announce_done(state, names)
+
+
+def _name_other_chores(band: Band, state: WalkState, names: ControlNames) -> Band:
+    """Return a scan's band with what is left elsewhere: any retake, or the last chores."""
+    if retakes := [tag_id for tag_id in state.route.retakes if tag_id != state.tag_id]:
+        tags = format_labels("tag", retakes)
+        if band.tone is not Tone.GOOD:
+            return replace(band, sentence=f"{band.sentence} RETAKE {tags}.")
+        sentence = f"This one is done. Circle {tags} again, or press {names.skip} to skip."
+        return replace(band, tone=Tone.ASK, headline=f"✗ RETAKE {retakes[0]}", sentence=sentence)
+    if band.tone is Tone.GOOD and _is_walk_over(state):
+        end = build_end_band(state, names)
+        return replace(band, tone=end.tone, headline=end.headline)
+    return band
 
 
 def format_views(listed: FruitletList, is_live: bool = False) -> str:
@@ -161,12 +172,15 @@ def format_views(listed: FruitletList, is_live: bool = False) -> str:
 
 def build_end_band(state: WalkState, names: ControlNames = KEYS) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
+    if unchecked := state.route.unchecked:
+        lists = format_count(len(unchecked), "list")
+        return Band(Tone.ASK, "? CHECK", f"{lists} to check. Press {names.next_list}.")
+    if uncounted := state.route.uncounted:
+        lists = format_count(len(uncounted), "list")
+        sentence = f"{lists} to check at the tree. Press O{names.keyboard} to see which."
+        return Band(Tone.ASK, "? CHECK", sentence)
     if rest := format_unfinished(state.route):
         return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press O{names.keyboard} to go there.")
-    if uncounted := state.route.uncounted:
-        clusters = format_count(len(uncounted), "marked cluster")
-        sentence = f"{clusters} to count at the tree. Press O{names.keyboard} to see which."
-        return Band(Tone.ASK, "! COUNT", sentence)
     sentence = f"Press S{names.keyboard} to sync. The next visit is in three or more days."
     if state.has_other_visit:
         sentence = f"Press S{names.keyboard} to sync. G shows the forecast."
@@ -255,49 +269,35 @@ def _guide_aim(state: WalkState, cue: Cue | None, names: ControlNames) -> Band |
 def _announce_done(state: WalkState, names: ControlNames) -> Band:
     """Return the band for a scan that needs no more views, with the one thing to do next."""
     listed = state.fruitlets
-    result = state.shown.result if state.shown else None
-    is_open = bool(listed.used) and not listed.is_confirmed
-    sized = listed.count(Presence.SIZED)
-    tone = Tone.GOOD
-    headline = "✓ DONE"
-    speech = f"{sized}, done"
-    if is_open and result is not None and result.verdict.status is Status.CONFIRM:
-        tone = Tone.ASK
-        instruction = " ".join(reason.text for reason in result.verdict.reasons[:1])
-    elif is_open and any(row.is_uncertain and not row.earlier_refs for row in listed.fruitlets):
-        tone = Tone.ASK  # Without an earlier photo, no other view could settle these.
-        instruction = "Select and match each one that has a question mark."
-        speech += ", match them"
-    elif is_open and is_count_due(state):
-        tone = Tone.ASK
-        instruction = "Count them on the tree, correct the list if it differs, and confirm it."
-        speech += ", count them"
-    elif is_open and _is_walk_over(state):
-        instruction = "Confirm the list."
-        speech += ", confirm it"
-    elif listed.used and is_count_due(state):
-        instruction = f"Count the fruitlets by eye, and press {names.count}."
-        speech = "count it"
-    else:
-        is_all_done = _is_walk_over(state) and not state.route.uncounted
-        headline = "✓ ALL DONE" if is_all_done else headline
-        instruction = _format_next(state, names)
     if not listed.used:
-        return Band(tone, headline, instruction)
+        return Band(Tone.GOOD, "✓ DONE", _format_next(state, names))
+    if chore := _find_chore(state, names):
+        return build_check_band(chore)
+    sized = listed.count(Presence.SIZED)
     outcome = "Confirmed." if listed.is_confirmed else f"{format_count(sized, 'fruitlet')} sized."
+    sentence = f"{outcome} {_format_next(state, names)}"
     badge = f"✓ {format_tally(listed)}"
-    return Band(tone, headline, f"{outcome} {instruction}", badge, Tune.DONE, speech, True)
+    return Band(Tone.GOOD, "✓ DONE", sentence, badge, Tune.DONE, f"{sized}, done", True)
+
+
+def _find_chore(state: WalkState, names: ControlNames) -> str:
+    """Say why a list that lacks nothing should be checked at the tree, or return ""."""
+    listed = state.fruitlets
+    is_count_due = state.tag_id in state.route.uncounted
+    if listed.is_confirmed:
+        return f"Count its fruitlets, and press {names.count}." if is_count_due else ""
+    result = state.shown.result if state.shown else None
+    if result is not None and result.verdict.status is Status.CONFIRM:
+        return " ".join([*(reason.text for reason in result.verdict.reasons[:1]), CHECK_HINT])
+    if any(row.is_uncertain and not row.earlier_refs for row in listed.fruitlets):
+        return "Match each one that has a question mark."  # No photo could settle these.
+    return f"Count the fruitlets on the tree. {CHECK_HINT}" if is_count_due else ""
 
 
 def _is_walk_over(state: WalkState) -> bool:
     """Return whether no cluster is left. On a first visit, only a planned route has an end."""
     is_known = state.route.planned or state.has_other_visit
     return is_known and state.route.is_complete
-
-
-def is_count_due(state: WalkState) -> bool:
-    """Return whether the current cluster is marked for a count by eye, and has none yet."""
-    return state.tag_id in state.route.uncounted
 
 
 def _format_next(state: WalkState, names: ControlNames) -> str:
@@ -345,10 +345,11 @@ def _ask_for_view(state: WalkState, cue: Cue | None, names: ControlNames) -> Ban
     if shown is None or shown.result is None or shown.capture.is_discarded:
         count = listed.count_before
         before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
-        tone = Tone.ASK if state.space_warning else Tone.PLAIN
+        is_retake = state.tag_id in state.route.retakes
+        tone = Tone.ASK if state.space_warning or is_retake else Tone.PLAIN
         name = "the tag" if state.tag_id is None else f"tag {state.tag_id}"
-        sentence = f"Aim at {name} from the front."
-        return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
+        sentence = f"Aim at {name} from the front.{press or before} {state.space_warning}"
+        return Band(tone, "✗ RETAKE" if is_retake else "○ AIM", sentence.rstrip())
     flaws = (*(reason.text for reason in shown.result.verdict.reasons[:1]), *state.warnings)
     sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."
-    return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.ERROR, "again")
+    return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ RETAKE", Tune.ERROR, "retake")

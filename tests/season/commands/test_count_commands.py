@@ -14,6 +14,7 @@ from support.scans import TAG_ID, add_views
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam.growth.warnings import WarningCode
 from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import correct_tag
 from fieldcam.season.commands.checks import add_hidden, confirm_list, remove, reopen
@@ -22,8 +23,14 @@ from fieldcam.season.commands.errors import ApprovalRequiredError, CommandRefuse
 from fieldcam.season.commands.navigation import go_to, skip_cluster
 from fieldcam.season.commands.undo import undo_in_cluster, undo_last
 from fieldcam.season.commands.visit import OpenVisit
-from fieldcam.season.queries.forecast import build_record, forecast_block, load_clusters
+from fieldcam.season.queries.forecast import (
+    build_record,
+    check_lists,
+    forecast_block,
+    load_clusters,
+)
 from fieldcam.storage.journal.events import ResultChosen
+from fieldcam.ui.views.walk_text import build_band
 
 
 @pytest.fixture
@@ -191,3 +198,28 @@ def test_nothing_is_to_be_counted_on_the_second_day_of_a_first_visit(made: Store
     add_views(made, 0, ring(), 0)
     chosen = [made.season.choose_clusters_to_count(FIRST_DAY + timedelta(k)) for k in (1, 3)]
     assert chosen == [set(), {TAG_ID}]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("remedy", ["list", "count", "at the tree", "at the office"])
+def test_a_count_that_differs_needs_a_check_until_it_is_answered(
+    visit: OpenVisit, remedy: str
+) -> None:
+    def list_doubts() -> tuple[bool, list[int], list[WarningCode]]:
+        warnings = check_lists(load_clusters(visit.now.season), FIRST_DAY, visit.now.day)
+        is_amber = build_band(visit.build_state(), None).headline == "? CHECK"
+        return is_amber, visit.now.route.unchecked, [warning.code for warning in warnings]
+
+    apply(visit, on_list(confirm_list, True))
+    apply(visit, count(6))
+    assert list_doubts() == (True, [TAG_ID], [WarningCode.UNANSWERED_QUESTIONS])
+    requests = {
+        "list": [on_list(reopen), one_more(), on_list(confirm_list, True)],
+        "count": [count(5)],
+        "at the tree": [on_list(reopen), on_list(confirm_list, True)],
+        "at the office": [on_list(reopen), on_list(confirm_list, False)],
+    }
+    for request in requests[remedy]:
+        apply(visit, request)
+    assert list_doubts() == (False, [], [])
+    assert read_count(visit) == (5 if remedy in ("count", "at the tree") else 6, 5)

@@ -109,7 +109,7 @@ def test_done_says_the_count_and_names_the_next_tag(tmp_path: Path) -> None:
 def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool) -> None:
     def list_requests(state: WalkState) -> list[str]:
         sentence = build_band(state, None).sentence
-        return [word for word in ("Count them", "#", "sync", "Next") if word in sentence]
+        return [word for word in ("Confirm the list", "#", "sync", "Next") if word in sentence]
 
     stops = tuple(replace(stop, state=ScanState.MEASURED, is_to_count=True) for stop in ROUTE.stops)
     done = verdict(tmp_path, Status.ACCEPT)
@@ -118,15 +118,33 @@ def test_last_list_asks_for_one_thing_at_a_time(tmp_path: Path, is_planned: bool
     counted_stops = tuple(replace(stop, is_counted=True) for stop in stops)
     counted = replace(confirmed, route=WalkRoute(counted_stops, is_planned))
     steps = done, confirmed, counted
-    assert list(map(list_requests, steps)) == [["Count them"], ["#"], ["sync"]]
-    assert [look(state)[1] for state in steps] == ["✓ DONE", "✓ DONE", "✓ ALL DONE"]
+    assert list(map(list_requests, steps)) == [["Confirm the list"], ["#"], ["sync"]]
+    assert [look(state)[1] for state in steps] == ["? CHECK", "? CHECK", "✓ ALL DONE"]
 
 
 def test_a_walk_is_not_all_done_while_marked_clusters_lack_their_count(tmp_path: Path) -> None:
     stops = tuple(replace(stop, state=ScanState.MEASURED, is_to_count=True) for stop in ROUTE.stops)
     state = replace(verdict(tmp_path, Status.ACCEPT), route=WalkRoute(stops, planned=True))
     band = build_end_band(state)
-    assert band.headline == "! COUNT" and f"{len(stops)} marked clusters" in band.sentence
+    assert band.headline == "? CHECK" and f"{len(stops)} lists to check at the" in band.sentence
+
+
+def test_a_walk_is_not_all_done_while_a_list_needs_a_check(tmp_path: Path) -> None:
+    first, *others = ended(*[ScanState.MEASURED] * 4).route.stops
+    route = WalkRoute((replace(first, needs_check=True), *others), planned=True)
+    band = build_band(replace(verdict(tmp_path, Status.ACCEPT), route=route, next_tag=None), None)
+    assert (band.tone, band.headline) == (Tone.ASK, "? CHECK") and "Press Tab" in band.sentence
+
+
+def test_an_open_retake_is_named_at_every_other_cluster(tmp_path: Path) -> None:
+    stops = tuple(replace(stop, has_photos=stop.tag_id == 21) for stop in ROUTE.stops)
+    assert "RETAKE tag 21" in build_band(replace(AIM, route=WalkRoute(stops)), None).sentence
+    assert look(replace(AIM, route=WalkRoute(stops), tag_id=21))[:2] == (Tone.ASK, "✗ RETAKE")
+    stops = tuple(
+        replace(stop, state=ScanState.MEASURED) if stop.tag_id == 12 else stop for stop in stops
+    )
+    done = replace(verdict(tmp_path, Status.ACCEPT), route=WalkRoute(stops), next_tag=22)
+    assert look(done)[:2] == (Tone.ASK, "✗ RETAKE 21") and done.due_tag == 21
 
 
 def test_flaws_and_warnings_are_named(tmp_path: Path) -> None:

@@ -286,7 +286,7 @@ def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool
     if left:
         sentence = asked if unchecked else "Select a cluster and press Enter to go there."
         return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
-    band = build_end_band(state)
+    band = Band(Tone.ASK, "? CHECK", "") if unchecked else build_end_band(state)
     sentences = [format_unfinished(route), asked if unchecked else ""]
     has_baseline = any(
         visit.scanned for day, visit in state.season.visits.items() if day < state.day
