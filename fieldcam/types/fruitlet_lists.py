@@ -1,5 +1,6 @@
 """A cluster's fruitlet list on one visit, and the next step of its scan."""
 
+from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass, replace
 from datetime import date
@@ -276,6 +277,12 @@ class FruitletList:
     def numbers(self) -> dict[DetectionRef, int]:
         """The number of each detection of today and of earlier visits."""
         return {ref: row.number for row in self.fruitlets for ref in (*row.earlier_refs, *row.refs)}
+
+    @property
+    def fullest_view(self) -> EntryId | None:
+        """The view that shows most of its fruitlets. `best_view` also weighs unlisted fruit."""
+        shown = Counter(ref.view for row in self.fruitlets for ref in row.refs)
+        return max(filter(None, (self.best_view, *shown)), key=shown.__getitem__, default=None)
 
     @property
     def is_mostly_unsized(self) -> bool:

@@ -3,7 +3,6 @@
 Sizes and counts are those of the fruitlet lists, so the screens show the data behind the forecast.
 """
 
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import date, timedelta
@@ -151,11 +150,8 @@ def load_last_scan(season: StoredSeason, tag_id: int, today: date) -> LastScan:
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:
     """Load the fullest photo of a cluster's last earlier list with fruit in its views, if any."""
     for on, listed in reversed(season.load_lists(tag_id).by_day.items()):
-        shown = Counter(ref.view for row in listed.fruitlets for ref in row.refs)
-        if on < day and listed.best_view and shown:
-            # The best view may lack a fruitlet, because it also shows what could be added.
-            fullest = max((listed.best_view, *shown), key=shown.__getitem__)
-            return DisplayedCapture.load(season, season.captures[fullest])
+        if on < day and listed.fullest_view and any(row.refs for row in listed.fruitlets):
+            return DisplayedCapture.load(season, season.captures[listed.fullest_view])
     return None
 
 

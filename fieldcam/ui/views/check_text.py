@@ -1,5 +1,6 @@
 """The words of a check: why a list needs one, and what confirming it says."""
 
+from collections.abc import Sequence
 from datetime import date
 
 from fieldcam._util.text import format_count, format_day
@@ -76,6 +77,11 @@ def format_choice(row: ListedFruitlet, view: EntryId) -> str:
     if row.refs and row.diameter_mm is None:
         return "Measure it, or remove it if it is not this cluster's."
     return "Remove it if it is not a fruitlet of this cluster."
+
+
+def format_elsewhere(rows: Sequence[ListedFruitlet]) -> str:
+    """Name the fruitlets that only other photos show, or return "" for none."""
+    return f"{', '.join(str(row.number) for row in rows)} in other photos" if rows else ""
 
 
 def format_size_before(row: ListedFruitlet) -> str:

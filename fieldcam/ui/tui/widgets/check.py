@@ -63,7 +63,7 @@ class CheckPanel(Vertical):
         if cutoff_mm_per_day is None:
             self._legend = ""
         else:
-            self._legend = f"Fast > {cutoff_mm_per_day:.2f} mm/day\n"
+            self._legend = f"Fast > {cutoff_mm_per_day:.2f} mm/day"
 
     def show(self, view: CheckView, find_key: Callable[[Control], str]) -> None:
         """Display the rest of a view. `find_key` returns the name of an action's key."""
@@ -76,7 +76,8 @@ class CheckPanel(Vertical):
         if view.earlier is not None:
             set_titles(self._earlier_panel, format_day(view.earlier.shown.capture.day))
         self._draw(view)
-        self._caption.update(f"{self._legend}{view.caption}\n↑↓ select a fruit")
+        lines = view.elsewhere, self._legend, view.caption, "↑↓ select a fruit"
+        self._caption.update("\n".join(filter(None, lines)))
 
         self._actions = view.list_buttons(MAX_BUTTONS)
         for index, button in enumerate(self._buttons):

@@ -71,16 +71,17 @@ class PhotoBrowser:
         return self._windows[photo.id]
 
     def show(self, photos: ListPhotos | None) -> None:
-        """Take a list as it is now, and go to its best photo if it lacks the one on the screen."""
+        """Take a list as it is now, and go to its fullest photo if its photos have changed."""
         before = self.subject
+        old_ids = [photo.id for photo in self.photos.photos] if self.photos else []
         self.photos = photos
         if self.subject != before:
             self._windows = {
                 key: kept for key, kept in self._windows.items() if key == self._capture
             }
         ids = [photo.id for photo in photos.photos] if photos else []
-        if photos is not None and self._capture not in ids:
-            best = self.listed.best_view
+        if photos is not None and ids != old_ids:
+            best = self.listed.fullest_view
             self._capture = best if best in ids else ids[0]
             self._windows = {}
 
@@ -89,6 +90,18 @@ class PhotoBrowser:
         assert self.photos is not None
         photos = self.photos.photos
         self._capture = photos[(photos.index(self.photo) + by) % len(photos)].id
+
+    def turn_to(self, row: ListedFruitlet) -> None:
+        """Show a photo that has a fruitlet, unless the one on the screen has it."""
+        assert self.photos is not None
+        showing = [photo.id for photo in self.photos.photos if row.number in photo.numbers.values()]
+        if showing and self._capture not in showing:
+            self._capture = showing[0]
+
+    def list_elsewhere(self) -> list[ListedFruitlet]:
+        """Return the fruitlets that only other photos than the one on the screen show."""
+        here = self.photo.numbers.values()
+        return [row for row in self.listed.fruitlets if row.refs and row.number not in here]
 
     def pick(self, row: ListedFruitlet) -> Pick:
         """Return what a command needs to find one of the list's rows again."""

@@ -209,6 +209,7 @@ class ListCheck:
             subject=(self._browser.subject, type(step).__name__, chosen),
             tally=text.format_tally(self._browser.listed.conclude()),
             caption=" ".join("●" if photo is self._browser.photo else "○" for photo in photos),
+            elsewhere=text.format_elsewhere(self._browser.list_elsewhere()),
             steps=turns if len(photos) > 1 else (),
         )
         if step is None and self._browser.listed.is_link_in_doubt:

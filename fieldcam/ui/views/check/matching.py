@@ -31,6 +31,7 @@ class Matching:
     def begin(self, row: ListedFruitlet, is_rejected: bool = False) -> None:
         """Take a photographed fruitlet, and select its present match unless that is rejected."""
         self.number = row.number
+        self._browser.turn_to(row)
         self._candidate = None if row.before is None or is_rejected else row.number
 
     def select(self, number: int) -> None:

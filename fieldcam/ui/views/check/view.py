@@ -94,6 +94,8 @@ class CheckView:
     tally: str = ""
     caption: str = ""
     """The text between the two `steps`."""
+    elsewhere: str = ""
+    """A note on the fruitlets that only other photos show, if there are any."""
     earlier: PhotoSketch | None = None
     """The last visit's picture, if the operator must compare the two."""
     candidates: Candidates | None = None
