@@ -144,6 +144,11 @@ class WalkRoute:
     """Whether the order was planned in advance rather than learned by walking."""
 
     @property
+    def left(self) -> int:
+        """The number of clusters that are still due."""
+        return sum(stop.state.is_due for stop in self.stops)
+
+    @property
     def is_complete(self) -> bool:
         """Whether every cluster is measured, bare or skipped."""
         return all(stop.state.is_settled for stop in self.stops)

@@ -42,7 +42,7 @@ ABOUT_TO_DRAW_S = 2 / 60
 MAX_FRAMES = 30
 MENU_KEYS = {
     **{"f6": "visits", "i": "device", "f9": "sound", "ctrl+y": "redo", "e": "setup"},
-    **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
+    **{"d": "theme", "t": "tag"},
     **{"a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
 }
 """The keys by which `AppDriver.press` runs the menu's commands, to keep tests short."""

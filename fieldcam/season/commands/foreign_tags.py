@@ -11,7 +11,7 @@ from typing import Self
 from fieldcam.errors import InputError
 from fieldcam.season.commands.blocks import is_out_of_season
 from fieldcam.storage.journal.season import Block, Season
-from fieldcam.storage.store.overviews import load_overview
+from fieldcam.storage.store.overviews import Overview, load_overview
 from fieldcam.storage.store.store import Store
 
 
@@ -42,11 +42,13 @@ class OtherBlocks:
     """The tags of each block, with the most recently visited block first."""
     asks_about_shared: bool = False
     """Whether the tags that the open block has too need an answer, as before a walk's first."""
+    overviews: tuple[Overview, ...] = ()
 
     @classmethod
     def load(cls, store: Store, own: Block | None, day: date) -> Self:
         """Load the routes of the blocks that are in season on `day`, apart from `own`."""
         routes = {}
+        overviews = []
         for block in store.list_recent_blocks():
             # A season of the southern hemisphere spans two years.
             is_old = 0 < block.season < day.year - 1
@@ -55,7 +57,8 @@ class OtherBlocks:
             overview = load_overview(store, block)
             if not is_out_of_season(day, overview.days):
                 routes[block] = frozenset(overview.route)
-        return cls(routes)
+                overviews.append(overview)
+        return cls(routes, overviews=tuple(overviews))
 
     def list_tags(self, own: Season) -> frozenset[int]:
         """Return the tags that `find_tag` finds."""

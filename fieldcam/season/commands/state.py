@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from datetime import date
+from datetime import date, datetime
 from enum import StrEnum
 from pathlib import Path
 from typing import Self
@@ -156,6 +156,15 @@ class WalkState:
     """The current cluster's captures whose result is missing or corrupted."""
     question: Question | None = None
     """What the operator must answer before the walk files anything else."""
+    left_elsewhere: int = 0
+    """The clusters that are still to do in today's other blocks."""
+    finish_at: datetime | None = None
+    """The local time at which `clusters_left` will be done at the present pace, if known."""
+
+    @property
+    def clusters_left(self) -> int:
+        """The known clusters that are still to do in today's blocks."""
+        return self.route.left + self.left_elsewhere
 
     @property
     def block(self) -> str:

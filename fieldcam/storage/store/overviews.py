@@ -29,6 +29,8 @@ class Overview(NamedTuple):
     clusters: int
     """This includes those that were measured, but are no longer on the route."""
     groups: list[Group]
+    unfinished: int
+    """The clusters of the route that were neither measured nor skipped on `last_measured`."""
 
 
 def load_overview(store: StoreReader, block: Block) -> Overview:
@@ -56,11 +58,14 @@ def save_overview(store: Store, season: Season, stamp: str) -> None:
 
 def _build_overview(season: Season) -> Overview:
     measured = (day for day, visit in season.visits.items() if visit.scanned)
+    last_measured = max(measured, default=None)
+    scans = (season.get_scan(tag_id, last_measured or date.min) for tag_id in season.route)
     return Overview(
         season.route,
         tuple(season.visits),
-        max(measured, default=None),
+        last_measured,
         len(season.trees),
         len(season.tree_of),
         season.groups,
+        sum(not (scan.has_measurements or scan.is_skipped) for scan in scans),
     )

@@ -63,6 +63,7 @@ class ControlNames:
     photo: str
     count: str
     skip: str
+    next_tree: str
     next_list: str
     resume: str
     answer: str
@@ -74,5 +75,7 @@ class ControlNames:
         return f"Press /{self.keyboard} and choose {name}"
 
 
-KEYS = ControlNames("Space", "#", "K", "Tab", "/ and choose Pause", "A to answer", "")
-BUTTONS = ControlNames("Photo", "Count", "Skip", "Next list", "Resume", "Answer", " on the laptop")
+KEYS = ControlNames("Space", "#", "K", "X", "Tab", "/ and choose Pause", "A to answer", "")
+BUTTONS = ControlNames(
+    "Photo", "Count", "Skip", "Next tree", "Next list", "Resume", "Answer", " on the laptop"
+)

@@ -10,7 +10,7 @@ from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import Band
-from fieldcam.ui.views.presets import SKIP_REASONS
+from fieldcam.ui.views.presets import NOTES, SKIP_REASONS
 from fieldcam.ui.views.review import ReviewView
 from fieldcam.ui.views.walk import WalkView
 from fieldcam.workflows.walk.interface import Walk
@@ -73,43 +73,55 @@ def build_retake(view: WalkView, walk: Walk) -> Run | Prompt:
 
 
 def list_walk_commands(
-    view: WalkView, walk: Walk, is_checking: bool, open_check: Run, toggle_pause: Run, answer: Run
+    view: WalkView, walk: Walk, is_checking: bool, run_action: Callable[[str], object]
 ) -> Commands:
-    """Return the commands of a walk. `is_checking` says whether its check is shown."""
+    """Return the commands of a walk.
+
+    `is_checking` says whether its check is shown, and `run_action` runs a screen's named action.
+    """
     state = view.state
-    pause = "Resume" if view.is_paused else "Pause"
-    effects: dict[str, Run | Prompt] = {"Photo": walk.shoot, pause: toggle_pause}
+    route = state.route
+    listed = state.fruitlets
+    send = partial(walk.do, run_if_current, view.subject)
+    notes = {note: partial(send, captures.write_note, note) for note in NOTES}
+    effects: dict[str, Run | Prompt] = {
+        "Photo": walk.shoot,
+        "Resume" if view.is_paused else "Pause": partial(run_action, "app.pause"),
+        "Undo": partial(send, undo_last),
+        "Note": Prompt(text.build_question_band("Which note?"), notes),
+        "Next tree": partial(walk.do, navigation.go_to_next_tree),
+    }
     if state.question is not None:
-        effects["Answer"] = answer
+        effects["Answer"] = partial(run_action, "app.answer_question")
     if view.can_check and not is_checking:
-        effects["Check"] = open_check
-    if state.shown is not None and not state.fruitlets.is_confirmed:
+        effects["Check"] = partial(run_action, "check")
+    if state.shown is not None and not listed.is_confirmed:
         effects["Retake"] = build_retake(view, walk)
     if state.due_tag is not None:
         effects["Skip"] = _ask_to_skip(walk, state.due_tag)
-    effects["Undo"] = partial(walk.do, run_if_current, view.subject, undo_last)
+    elif route.unchecked:
+        effects["Next list"] = partial(run_action, "app.check")
     if state.tag_id is not None:
         effects["Count"] = _ask_for_count(view, walk, state.tag_id)
-        if not state.fruitlets.is_confirmed:
+        if not listed.is_confirmed:
             effects["Redo"] = partial(walk.do, redo, state.tag_id)
-    # Any new entry may change what Undo means.
-    about = {"Photo": state.tag_id, "Undo": (view.subject, state.season)}
+    latest = view.subject, state.season  # Any new entry may change what Undo means.
+    about = {"Photo": state.tag_id, "Undo": latest, "Next tree": (state.tag_id, state.tree)}
 
     def take(*labels: str) -> tuple[Command, ...]:
         return tuple(
-            Command(label, effects.pop(label, None), about.get(label, view.subject))
+            Command(label, effects.pop(label), about.get(label, view.subject))
             for label in labels
+            if label in effects
         )
 
-    undo = ["Undo"] if _is_undo_frequent(state.fruitlets) else []
-    if not is_checking:
-        first = "Check" if view.can_check else "Photo"
-        main = take(first, pause) if state.question is None else take("Answer")
-        return Commands(main, take("Retake", *undo), take(*effects))
-    frequent = ["Answer", "Resume", "Retake", *undo]
-    if state.fruitlets.is_confirmed and state.tag_id in state.route.uncounted:
-        frequent.append("Count")
-    return Commands((), take(*(label for label in frequent if label in effects)), take(*effects))
+    tree = [] if route.planned or state.has_other_visit else ["Next tree"]
+    count = ["Count"] if listed.is_confirmed and state.tag_id in route.uncounted else []
+    undo = ["Undo"] if _is_undo_frequent(listed) else []
+    main = () if is_checking else take("Answer") or take("Check") or take("Photo")
+    main += () if is_checking else take("Resume") or take("Next list", "Skip")
+    frequent = take("Answer", "Resume", "Retake", *undo, *count, *tree, "Next list", "Skip", "Note")
+    return Commands(main, frequent, take(*effects))
 
 
 def list_review_commands(view: ReviewView, walk: Walk, next_list: Run) -> Commands:

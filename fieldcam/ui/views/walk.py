@@ -51,7 +51,7 @@ class WalkView:
 
     @property
     def progress(self) -> str:
-        """How many clusters are finished."""
+        """How many clusters are left."""
         return format_progress(self.state)
 
     def build_band(self, names: ControlNames) -> Band:

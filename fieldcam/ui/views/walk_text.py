@@ -105,10 +105,12 @@ def format_count_question(tag_id: int, day: date) -> str:
 
 
 def format_progress(state: WalkState) -> str:
-    """Format how many clusters are finished, and any photos that are waiting or have failed."""
+    """Format what is left of today's blocks and its end, and any waiting or failed photos."""
     stops = state.route.stops
+    done = f"{sum(stop.state.is_settled for stop in stops)} done" if stops else ""
+    end = "" if state.finish_at is None else f" ~{state.finish_at:%H:%M}"
     notes = (
-        f"{sum(stop.state.is_settled for stop in stops)} of {len(stops)}" if stops else "",
+        f"{state.clusters_left} left{end}" if state.clusters_left else done,
         f"{state.waiting} waiting" if state.waiting > 1 else "",
         f"{state.failed} failed" if state.failed else "",
     )
@@ -310,8 +312,7 @@ def _format_next(state: WalkState, names: ControlNames) -> str:
         tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
     if not (route.planned or _is_walk_over(state)):
-        next_tree = names.format_menu_hint("Next tree")
-        return f"Aim at the next tag. {next_tree} first if it is on another."
+        return f"Aim at the next tag. On another tree, press {names.next_tree} first."
     return build_end_band(state, names).sentence
 
 

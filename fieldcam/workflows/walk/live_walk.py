@@ -9,6 +9,7 @@ only forward them.
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from datetime import datetime
 from functools import partial
 from queue import SimpleQueue
 from typing import Concatenate
@@ -41,6 +42,7 @@ from fieldcam.season.commands.navigation import (
 )
 from fieldcam.season.commands.questions import DateChange, Growth
 from fieldcam.season.commands.visit import OpenVisit, VisitReader
+from fieldcam.season.commands.workday import count_left_in, estimate_finish
 from fieldcam.season.queries.calibration import CameraCalibration
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.season import Capture
@@ -488,8 +490,13 @@ class LiveWalk:
             listed = machine.advice.apply(state.fruitlets)
             is_at_tree = machine.is_at_cluster
             camera = machine.camera
+        others = self._visit.other_blocks.overviews
+        left_elsewhere = sum(count_left_in(other, state.season, state.day) for other in others)
+        left = state.route.left + left_elsewhere
         published = replace(
             state,
+            left_elsewhere=left_elsewhere,
+            finish_at=estimate_finish(state.season.visits[state.day], left, datetime.now()),
             fruitlets=listed,
             is_at_tree=is_at_tree,
             camera=camera,

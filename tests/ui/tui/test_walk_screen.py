@@ -80,7 +80,7 @@ KEYS = {
     "u": do(undo_last),
     "comma": do(step, -1),
     "full_stop": do(step, 1),
-    "w": do(go_to_next_tree),
+    "x": do(go_to_next_tree),
 }
 
 

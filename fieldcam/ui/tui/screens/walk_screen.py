@@ -52,8 +52,7 @@ class WalkScreen(RoutePage, CheckingPage):
     TITLE = "Walk"
     about = (
         "Aim at a tag from the front. At the tone, draw one loop around the cluster."
-        "\nThen check its list on the photo, or aim at the next tag."
-        "\nA check shows its other keys on its buttons."
+        "\nThen confirm its list with Y or correct it with N, or aim at the next tag."
     )
     skip_hint = SKIP_REMEDY
     follows_camera = True
@@ -63,13 +62,15 @@ class WalkScreen(RoutePage, CheckingPage):
         Binding("r,backspace", "retake", "Retake", tooltip="Discard the last loop"),
         Binding("c", "check", "Check", tooltip="Check the list"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last step"),
-        Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
+        Binding("tab", "app.check", "Next", show=False, priority=True),
+        Binding("number_sign", "count", "Count", show=False),  # The band names these two keys.
+        Binding("k", "skip", "Skip", tooltip="Skip the cluster that is due"),
+        Binding("x,ctrl+t", "next_tree", "Next tree", tooltip="Go to the next tree"),
+        Binding("l", "note", "Note", tooltip="Log a note on the photo"),
         Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
         MENU_BINDING,
-        bind_to_menu("Skip", "skip", "Skip the cluster that is due"),
-        bind_to_menu("Next tree", "next_tree", "Go to the next tree"),
+        bind_to_menu("Count", "count", "Type a count by eye"),
         bind_to_menu("Tag", "correct_tag", "Correct the tag of the last loop"),
-        bind_to_menu("Note", "note", "Write a note on the photo"),
         bind_to_menu("Automatic", "automatic", "Automatic photos on or off"),
         bind_to_menu("Previous tag", "step(-1)", "Go back along the route"),
         bind_to_menu("Next tag", "step(1)", "Go on along the route"),
@@ -298,7 +299,7 @@ class WalkScreen(RoutePage, CheckingPage):
             scan_panel.display = check is None
         if check is None:
             scan_panel.show(view, self.cutoff_mm_per_day)
-        offered = check is None, view.can_check, state.shown is None
+        offered = check is None, view.can_check, state.shown is None, self.check.is_busy
         if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
             self._offered = offered
             self.refresh_bindings()
@@ -311,19 +312,17 @@ class WalkScreen(RoutePage, CheckingPage):
         """Offer only the keys that do something now."""
         if action in NEED_A_PHOTO and (self.state is None or self.state.shown is None):
             return False
+        if action == "next_tree" and self.check.is_busy:
+            return False
         if action == "check" and (self.check_view or not (self.view and self.view.can_check)):
             return False
         return super().check_action(action, parameters)
 
     def list_commands(self) -> Commands:
-        """Return the walk's commands. The app does the pausing, because the demo's differs."""
+        """Return the walk's commands."""
         assert self.view is not None
-        is_checking = self.check_view is not None
-        pause = partial(self.app.call_later, self.app.run_action, "pause")
-        answer = partial(self.app.call_later, self.app.run_action, "answer_question")
-        return list_walk_commands(
-            self.view, self.walk, is_checking, self.action_check, pause, answer
-        )
+        run_action = partial(self.call_later, self.run_action)
+        return list_walk_commands(self.view, self.walk, self.check_view is not None, run_action)
 
     def list_help(self) -> list[KeyCommand]:
         """Return the commands of the help page, without those whose key the check shows."""

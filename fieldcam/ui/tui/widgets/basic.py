@@ -233,7 +233,7 @@ class TopBar(Horizontal):
         self._set("disk", f"{free_bytes / 1e6:.0f} MB free" if free_bytes < LOW_DISK_BYTES else "")
 
     def show_progress(self, state: WalkState) -> None:
-        """Display how many clusters are finished, and whether photos are waiting."""
+        """Display how many clusters are left, and whether photos are waiting."""
         route = state.route
         bar = self.query_one(ProgressBar)
         done = sum(stop.state.is_settled for stop in route.stops)
@@ -305,7 +305,10 @@ class KeyFooter(PlainText):
                 meta = {"key": binding.key, "tooltip": binding.tooltip}
                 labels[binding.action] = label.stylize(Style.from_meta(meta))
         gap = "  " if self.app.size.width >= WIDE_COLUMNS else " "
-        self.update(Content(gap).join(labels.values()))
+        shown = list(labels.values())
+        while Content(gap).join(shown).cell_length >= self.app.size.width and len(shown) > 1:
+            del shown[-2]  # The last is Help, which lists them all.
+        self.update(Content(gap).join(shown))
 
     def on_mouse_down(self, event: MouseDown) -> None:
         """Press the key under the pointer."""
