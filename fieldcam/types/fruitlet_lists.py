@@ -304,6 +304,14 @@ class FruitletList:
         return self.ambiguity is not None or is_incomplete or self.is_changed
 
     @property
+    def doubtful(self) -> tuple[ListedFruitlet, ...]:
+        """The uncertain matches and the inferred falls of a camera's list that nobody confirmed."""
+        if self.is_confirmed or not self.used:
+            return ()
+        fallen = [row for row in self.missing if row.presence is Presence.FALLEN]
+        return *(row for row in self.fruitlets if row.is_uncertain), *fallen
+
+    @property
     def is_link_in_doubt(self) -> bool:
         """Whether it does not fit the last visit, so that a person must compare the two."""
         return self.ambiguity in (Ambiguity.UNLIKE_LAST_VISIT, Ambiguity.AFTER_BARE)

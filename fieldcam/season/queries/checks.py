@@ -3,12 +3,17 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
+from operator import attrgetter
+from pathlib import Path
 
+from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.season.commands.checks import ShownList
 from fieldcam.season.commands.state import DisplayedCapture
 from fieldcam.season.queries.best_views import VisitComparison, load_comparison
 from fieldcam.season.queries.history import list_begun_scans, load_last_photo
+from fieldcam.storage.store.overviews import load_overview
 from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types.fruitlet_lists import FruitletList
 
 
@@ -40,6 +45,21 @@ class OpenedCheck:
     """As from `list_unchecked`."""
 
 
+@dataclass(frozen=True, slots=True)
+class BlockToReview:
+    """A block that has lists to look at."""
+
+    name: str
+    last_visit: date
+    ranks: tuple[int, ...]
+    """The number of its lists in each rank of `StoredSeason.rank_for_review`."""
+
+    @property
+    def lists(self) -> int:
+        """The number of all those lists."""
+        return sum(self.ranks)
+
+
 def load_list_photos(
     season: StoredSeason, tag_id: int, day: date, listed: FruitletList
 ) -> ListPhotos | None:
@@ -57,17 +77,19 @@ def load_list_photos(
     return ListPhotos(ShownList(tag_id, day, listed), photos, earlier, last_day, comparison)
 
 
-def load_check(season: StoredSeason, tag_id: int | None, day: date | None) -> OpenedCheck:
+def load_check(
+    season: StoredSeason, tag_id: int | None, day: date | None, is_review: bool = False
+) -> OpenedCheck:
     """Load a cluster's list on a day.
 
     The default cluster is the first that needs a check. The default day is the cluster's first that
-    needs one, or else its last.
+    needs one, or else its last. `is_review` is as in `list_unchecked`.
     """
-    unchecked = list_unchecked(season)
+    unchecked = list_unchecked(season, is_review)
     if tag_id is None:
         if not unchecked:
             return OpenedCheck()
-        tag_id, _ = unchecked[0]
+        tag_id, day = unchecked[0]
     days = [scan.day for scan in list_begun_scans(season, tag_id)]
     defaults = *season.load_lists(tag_id).unchecked, *days[-1:]
     day = day or next(iter(defaults), None)
@@ -78,20 +100,24 @@ def load_check(season: StoredSeason, tag_id: int | None, day: date | None) -> Op
     return OpenedCheck(ShownList(tag_id, day, listed), photos, days, unchecked)
 
 
-def list_unchecked(season: StoredSeason) -> list[tuple[int, date]]:
-    """Return the tag and the day of each list that needs a check.
+def list_unchecked(season: StoredSeason, is_review: bool = False) -> list[tuple[int, date]]:
+    """Return the tag and the day of each list that needs a check, the most urgent first.
 
-    A cluster's lists are together and oldest first, because correcting one may settle the next.
-    The clusters with a list that the forecast leaves out come first, because the advice may wait
-    for them. Otherwise, they follow the route.
+    A review goes on to the lists that are merely doubtful.
     """
-    urgent = []
-    others = []
-    for tag_id in dict.fromkeys((*season.route, *season.clusters)):
-        lists = season.load_lists(tag_id)
-        scans = [(tag_id, day) for day in lists.unchecked]
-        if lists.by_day.keys() >= set(lists.unchecked):
-            others += scans
-        else:
-            urgent += scans
-    return urgent + others
+    urgent, others, doubtful = season.rank_for_review()
+    return urgent + others + (doubtful if is_review else [])
+
+
+def list_blocks_to_review(data: Path) -> list[BlockToReview]:
+    """Return the newest season's blocks with lists that need a look, the most urgent first."""
+    with open_read_only(data) as store:
+        overviews = {block: load_overview(store, block) for block in store.list_recent_blocks()}
+        last_days = {block: max(seen.days) for block, seen in overviews.items() if seen.days}
+        blocks = []
+        for block, day in last_days.items():
+            if max(last_days.values()) - day <= MAX_SEASON:
+                ranks = overviews[block].to_review
+                ranks = ranks or tuple(map(len, store.load_season(block.id).rank_for_review()))
+                blocks.append(BlockToReview(block.label, day, ranks))
+    return sorted((block for block in blocks if block.lists), key=attrgetter("ranks"), reverse=True)

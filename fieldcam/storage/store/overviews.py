@@ -31,6 +31,8 @@ class Overview(NamedTuple):
     groups: list[Group]
     unfinished: int
     """The clusters of the route that were neither measured nor skipped on `last_measured`."""
+    to_review: tuple[int, ...] = ()
+    """The number of lists in each rank of a review, or nothing if the lists were not loaded."""
 
 
 def load_overview(store: StoreReader, block: Block) -> Overview:
@@ -49,9 +51,12 @@ def load_overview(store: StoreReader, block: Block) -> Overview:
     return _build_overview(season)
 
 
-def save_overview(store: Store, season: Season, stamp: str) -> None:
+def save_overview(
+    store: Store, season: Season, stamp: str, to_review: tuple[int, ...] = ()
+) -> None:
     """Store a season's overview within the open transaction."""
-    value = msgspec.json.encode((stamp, _build_overview(season))).decode()
+    overview = _build_overview(season)._replace(to_review=to_review)
+    value = msgspec.json.encode((stamp, overview)).decode()
     key = _KEY.format(season.block.id)
     store.database.execute("REPLACE INTO progress VALUES (?, ?)", [key, value])
 

@@ -232,6 +232,24 @@ class StoredSeason(Season):
             stops.append(stop)
         return WalkRoute(tuple(stops), self.is_planned)
 
+    def rank_for_review(self) -> tuple[list[tuple[int, date]], ...]:
+        """Return the tag and the day of the lists that need a look, in three falling ranks.
+
+        First come the clusters with a list that the forecast leaves out, because the advice may
+        wait for them. Then come the others that need a check, and last the merely doubtful lists.
+        A cluster's lists are together and oldest first, because correcting one may settle the next.
+        """
+        urgent, others, doubtful = ranks = tuple(list[tuple[int, date]]() for _ in range(3))
+        for tag_id in dict.fromkeys((*self.route, *self.clusters)):
+            lists = self.load_lists(tag_id)
+            unchecked = lists.unchecked
+            is_left_out = not lists.by_day.keys() >= set(unchecked)
+            (urgent if is_left_out else others).extend((tag_id, day) for day in unchecked)
+            for day, listed in lists.by_day.items():
+                if listed.doubtful and day not in unchecked:
+                    doubtful.append((tag_id, day))
+        return ranks
+
     def count_known_scans(self, day: date) -> int:
         """Count the clusters that are measured or bare on a visit."""
         return sum(day in self.load_lists(scan.tag_id).by_day for scan in self.visits[day].scans)

@@ -41,6 +41,7 @@ TABLES = {
         tree=str, tag=int, number=int, state=str, diameter_mm=float, sd_mm=float,
         rate_mm_per_day=float, measured_by=str,
         match_confidence=float, found_as=int, answer=str, cluster=int, fruit=str,
+        is_checked=bool,
     ),
     "detections": _declare(
         tree=str, tag=int, view=int, number=int, diameter_mm=float, sd_mm=float, is_struck=bool,
@@ -85,6 +86,7 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
                 "answer": row.answer and row.answer.value,
                 "cluster": season.cluster_of.get(tag_id, tag_id),
                 "fruit": names.get(row.number, str(row.number)),
+                "is_checked": scan_list.is_confirmed,
             }
 
 
@@ -274,6 +276,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
             is_complete &= is_readable
     corrections = list(build_correction_rows(season))
     visits = [_build_visit_row(season, visit) for visit in season.visits.values()]
+    to_review = tuple(map(len, season.rank_for_review()))
 
     def finish() -> None:
         if compute_stamp(store, listed) != stamp:
@@ -282,7 +285,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
         _replace(store.database, rows, "block_id = ?", block)
         progress = stamp if is_complete else ""
         store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
-        save_overview(store, season, stamp)
+        save_overview(store, season, stamp, to_review)
 
     store.transact(finish)
 

@@ -25,6 +25,8 @@ COMMANDS = {
         ),
         "demo": ("demo:play_demo", "Play a recorded walk, a retake and a sync."),
         "sync": ("sync:sync", "Copy photos to a remote, and fetch the office's corrections."),
+        "office": ("office:app", "Collect the data that several laptops sync."),
+        "review": ("launcher:review", "Check the lists that most need a look, in all blocks."),
         "backup": (
             "maintenance:backup",
             "Copy all photos and records to a folder, and verify every file.",
@@ -61,7 +63,6 @@ COMMANDS = {
             "maintenance:upgrade",
             "Copy a data folder of fieldcam 0.4.0 into a new one.",
         ),
-        "office": ("office:app", "Collect the data that several laptops sync."),
     },
     "Setup": {
         "models": ("models:app", "List, verify or replace the networks."),
@@ -157,22 +158,16 @@ def build_app(show_all: bool = False, described: Container[str] = ()) -> App:
             command = parse_command(commands, tokens, data=data, viewfinder=viewfinder)
             command()
         else:
-            _open_app(data, viewfinder)
+            from fieldcam.ui.cli.launcher import open_app
+
+            open_app(data, viewfinder)
 
     commands.meta["--help"].group = OPTIONS
     return commands.meta
 
 
-def _open_app(data: Path | None, viewfinder: ListenAddress | None) -> None:
-    from fieldcam.ui.cli import demo, launcher
-
-    launcher.open_app(
-        data, lambda folder: demo.play_demo(data=folder, viewfinder=viewfinder), viewfinder
-    )
-
-
 def _print_all_commands() -> None:
-    """List the commands for offices and researchers too."""
+    """List the commands for researchers and maintenance too."""
     print_help = parse_command(build_app(show_all=True), ["--help"])
     print_help()
 

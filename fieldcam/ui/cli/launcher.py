@@ -9,6 +9,7 @@ from fieldcam.errors import FieldcamError, InputError
 from fieldcam.storage.store.folder import get_demo_path, resolve_data_path
 from fieldcam.ui.cli.common import check_analysis_variables, load_verified_models
 from fieldcam.ui.cli.console import is_terminal
+from fieldcam.ui.cli.options import DataFolder
 from fieldcam.ui.web.addresses import ListenAddress
 from fieldcam.vision.model_registry import Models
 
@@ -30,25 +31,27 @@ def launch(run_ui: Callable[[], None]) -> None:
     run_guarded(run_ui)
 
 
-def open_app(
-    data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
-) -> None:
-    """Run the app for the bare `fieldcam` command, raising InputError without a terminal."""
+def review(*, data: DataFolder = None) -> None:
+    """Check the lists that most need a look, in all blocks."""
+    open_app(data, None, is_review=True)
+
+
+def open_app(data: Path | None, viewfinder: ListenAddress | None, is_review: bool = False) -> None:
+    """Run the app, as for the bare `fieldcam` command, raising InputError without a terminal."""
     if not is_terminal():
         raise InputError(*NO_TERMINAL)
-    launch(partial(_run_app_or_demo, data, play_demo, viewfinder))
+    launch(partial(_run_app_or_demo, data, viewfinder, is_review))
 
 
-def _run_app_or_demo(
-    data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
-) -> None:
+def _run_app_or_demo(data: Path | None, viewfinder: ListenAddress | None, is_review: bool) -> None:
     """Run the app, and then `fieldcam demo` if the user chose it."""
+    from fieldcam.ui.cli.demo import play_demo
     from fieldcam.ui.tui.launch import launch_app
 
     check_analysis_variables()
     path = resolve_data_path(data)
-    if launch_app(path, *_try_load_models(data), viewfinder):
-        play_demo(None if data is None else get_demo_path(path))
+    if launch_app(path, *_try_load_models(data), viewfinder, is_review):
+        play_demo(data=None if data is None else get_demo_path(path), viewfinder=viewfinder)
 
 
 def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:

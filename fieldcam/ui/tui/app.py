@@ -143,6 +143,8 @@ class FieldcamApp(SeasonApp):
             self._open_block()
         else:
             self._show_start()
+            if self._start_options is not None and self._start_options.opens_review:
+                self.screen.call_later(self.screen.run_action, "check")
         if self._lines:
             self.push_screen(NoticeDialog(self._lines))
         if self.viewfinder is not None:

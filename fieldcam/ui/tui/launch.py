@@ -35,6 +35,7 @@ def launch_app(
     models: Models | None,
     problems: Sequence[str] = (),
     viewfinder: ListenAddress | None = None,
+    is_review: bool = False,
 ) -> bool:
     """Run the app on a data folder until the user quits, after offering recovery if needed.
 
@@ -43,6 +44,7 @@ def launch_app(
         models: The verified networks, or None if they are missing or corrupted.
         problems: Messages to show first, in addition to the findings of the startup check.
         viewfinder: The address on which to serve the viewfinder from the start.
+        is_review: Whether to open the review, which also takes the demo's simulated data.
 
     Returns:
         Whether the user left the app to see the demo.
@@ -58,16 +60,22 @@ def launch_app(
     except MissingImagesError as error:
         if not ask_to_ignore_missing_images(error):
             raise
+    run = partial(_run_on_folder, path, models, viewfinder, is_review)
     try:
-        return _run_on_folder(path, models, [*problems, *lines], viewfinder)
+        return run([*problems, *lines])
     except CorruptDatabaseError as error:
-        return _run_on_folder(path, models, [*problems, *_offer_recovery(path, error)], viewfinder)
+        return run([*problems, *_offer_recovery(path, error)])
 
 
 def _run_on_folder(
-    path: Path, models: Models | None, problems: Sequence[str], viewfinder: ListenAddress | None
+    path: Path,
+    models: Models | None,
+    viewfinder: ListenAddress | None,
+    is_review: bool,
+    problems: Sequence[str],
 ) -> bool:
-    with open_with_tables(path, DataKind.FIELD) as store, camera_log(path / "logs"):
+    kind = None if is_review else DataKind.FIELD
+    with open_with_tables(path, kind) as store, camera_log(path / "logs"):
         lines = [*problems, *run_startup_check(store)]
         setup = WalkSetup(store)
         analysis = WorkerConfig(None, data=path)
@@ -82,9 +90,9 @@ def _run_on_folder(
             return _start_walk(configure_camera(), store, setup, listener)
 
         start_calipers = partial(_start_walk, WalkConfig(_open_no_camera, analysis), store, setup)
-        if is_camera_attached(path):
+        if not is_review and is_camera_attached(path):
             setup.resume()
-        start_options = StartOptions(path, start_calipers, setup.block is not None)
+        start_options = StartOptions(path, start_calipers, setup.block is not None, is_review)
         return run_app(
             start_camera,
             lines,

@@ -106,7 +106,13 @@ class SeasonApp(WalkApp):
             self.back_to_walk()
 
     def on_chosen(self, event: Chosen) -> None:
-        """Leave the Start screen for the task that was chosen."""
+        """Go to the task that was chosen, after ending any walk."""
+        if self.walk is None:
+            self._begin_task(event)
+        else:
+            self._close_walk(then=partial(self._begin_task, event))
+
+    def _begin_task(self, event: Chosen) -> None:
         assert self._setup is not None
         if event.task is Task.DEMO:
             self.wants_demo = True
@@ -122,10 +128,14 @@ class SeasonApp(WalkApp):
             if event.day is not None:
                 self._setup.open_visit(event.day)
         except FieldcamError as error:
-            self._announce(Notice(str(error), bad=True))
+            if self.walk is not None:  # It is closed.
+                self._show_start()
+            self.call_later(self._announce, Notice(str(error), bad=True))
             return
         self._use_camera(event.task is Task.CAMERA)
         self.opening_task = event.task
+        self.is_at_desk = event.task in LOOKING_TASKS
+        self.review = event.review
         self.navigation_guard.reset()
         self._close_screens()
         if event.task is Task.SET_UP:
@@ -211,15 +221,17 @@ class SeasonApp(WalkApp):
         self._open_task_page()
         if self._setup is not None:
             self._walk_key = self._setup.walk_key
-            is_known = self._setup.operator is not None or self._has_asked_operator
-            if not is_known and self.opening_task not in LOOKING_TASKS:
-                self._has_asked_operator = True
-                SetupDialogs(
-                    self, self._setup, self._setup.get_state(), self._apply_change
-                ).ask_operator()
+        if self.opening_task not in LOOKING_TASKS:
+            self.ask_operator_once()
         if self._first_notice is not None:
             self.call_after_refresh(self._announce, self._first_notice)
             self._first_notice = None
+
+    def ask_operator_once(self) -> None:
+        setup = self._setup
+        if setup is not None and setup.operator is None and not self._has_asked_operator:
+            self._has_asked_operator = True
+            SetupDialogs(self, setup, setup.get_state(), self._apply_change).ask_operator()
 
     def _open_task_page(self) -> None:
         """Open the Forecast, Route or Check screen, if the user did not come to measure."""

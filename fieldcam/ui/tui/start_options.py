@@ -22,6 +22,8 @@ class StartOptions:
     start_calipers: StartWalk
     opens_with_camera: bool = False
     """Whether the app skips the Start screen, and resumes the camera's walk."""
+    opens_review: bool = False
+    """Whether it goes on from the Start screen to the review."""
 
 
 def is_camera_attached(data: Path) -> bool:

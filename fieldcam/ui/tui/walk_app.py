@@ -1,7 +1,7 @@
 """The part of the app that shows a running walk: its events, its sounds and its screens."""
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import date
 from pathlib import Path
 
@@ -9,6 +9,7 @@ from textual import work
 
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.season.commands.state import WalkState
+from fieldcam.season.queries.checks import BlockToReview
 from fieldcam.season.queries.forecast import write_block_report
 from fieldcam.types import EntryId
 from fieldcam.ui.terminal.appearance import Appearance, Switch
@@ -46,6 +47,10 @@ class WalkApp(BaseApp[None]):
         self._models = models
         self.sound: Sound = Silence() if sound is None else sound
         self.has_camera = True
+        self.is_at_desk = False
+        """Whether the user came to look at a block, and not to measure it."""
+        self.review: Sequence[BlockToReview] | None = None
+        """As in `Chosen`."""
         self.viewfinder: Viewfinder | None = None
         """None if the app has no data folder to pair a browser with."""
         self.sync = None if data is None else SyncControl(self, data, self.play)
@@ -178,7 +183,7 @@ class WalkApp(BaseApp[None]):
 
     def action_route(self) -> None:
         """Open the Route screen."""
-        self.open_page(RouteScreen)
+        self.open_page(lambda walk, state: RouteScreen(walk, state, self.is_at_desk))
 
     def action_calipers(self) -> None:
         """Open the Calipers screen over the Walk screen."""
@@ -199,9 +204,14 @@ class WalkApp(BaseApp[None]):
         is_open = any(isinstance(screen, CheckScreen) for screen in self.screen_stack)
         if self.walk is not None and isinstance(self.screen, Page) and not is_open:
             on = date.fromisoformat(day) if day else None
-            self.push_screen(
-                CheckScreen(self.walk, self.state, self._refresh_viewfinder, tag_id, on, number)
-            )
+            refresh = self._refresh_viewfinder
+            screen = CheckScreen(self.walk, self.state, refresh, tag_id, on, number)
+            screen.review = self.review
+            self.push_screen(screen)
+            self.ask_operator_once()
+
+    def ask_operator_once(self) -> None:
+        """Ask whose name the records should carry, if the app keeps one."""
 
     def action_forecast(self) -> None:
         """Open the Forecast screen."""

@@ -59,6 +59,8 @@ def format_reason(listed: FruitletList) -> str:
     if missing := listed.unsettled:
         verb = "were" if len(missing) > 1 else "was"
         return f"{format_numbers(missing).capitalize()} {verb} not found. {CHECK_HINT}"
+    if doubtful := listed.doubtful:
+        return f"Look at {format_numbers(doubtful)}: the app is not sure. {CHECK_HINT}"
     if listed.is_changed:
         return "Confirm the list once it is right."
     return f"Few angles were usable, so one may be hidden. {CHECK_HINT}"

@@ -6,7 +6,7 @@ from functools import partial
 
 from fieldcam.season.commands import captures, counts, navigation
 from fieldcam.season.commands.subject import run_if_current
-from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
+from fieldcam.season.commands.undo import redo, undo_last
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import Band
@@ -124,14 +124,14 @@ def list_walk_commands(
     return Commands(main, frequent, take(*effects))
 
 
-def list_review_commands(view: ReviewView, walk: Walk, next_list: Run) -> Commands:
+def list_review_commands(view: ReviewView, walk: Walk, next_list: Run, take_back: Run) -> Commands:
     """Return the commands of a check away from the tree."""
     go_on = Command("Next list", next_list if view.remaining else None, view.subject)
     photos = view.opened.photos
     if photos is None:
         return Commands(main=(go_on,))
     tag_id = photos.shown.tag_id
-    undo = Command("Undo", partial(walk.do, undo_in_cluster, tag_id), view.state.season)
+    undo = Command("Undo", take_back, view.state.season)
     if photos.shown.listed.is_confirmed:
         if _is_undo_frequent(photos.shown.listed):
             return Commands((go_on,), others=(undo,))

@@ -1,6 +1,5 @@
 """The view model of a check away from the tree, which leads through a block's lists."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 
@@ -23,8 +22,8 @@ class ReviewView:
     """The tag and the day of the list that is shown or being loaded."""
     opened: OpenedCheck
     is_loaded: bool
-    remaining: Sequence[tuple[int, date]]
-    """The other lists that need a check."""
+    remaining: int
+    """The number of other lists that need a check."""
 
     @property
     def title(self) -> tuple[str, ...]:
@@ -45,14 +44,14 @@ class ReviewView:
             return Band(Tone.GOOD, "✓ ALL DONE", "No list needs a check.")
         left = "No other list needs a check."
         if self.remaining:
-            lists = format_count(len(self.remaining), "more list")
+            lists = format_count(self.remaining, "more list")
             left = f"{lists} to check. Press {names.next_list}."
         if self.opened.photos is None:
             if self.opened.shown and self.opened.shown.listed.source is SizeSource.CALIPERS:
                 return Band(Tone.PLAIN, "○ CALIPERS", f"This visit's sizes are by hand. {left}")
             return Band(Tone.PLAIN, "○ NO PHOTOS", f"This visit has no usable photo. {left}")
         listed = self.opened.photos.shown.listed
-        if listed.needs_check:
+        if listed.needs_check or self.subject in self.opened.unchecked:
             return build_check_band(format_reason(listed))
         if not listed.is_confirmed:
             return Band(Tone.GOOD, "✓ DONE", left)

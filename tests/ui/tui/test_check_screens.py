@@ -196,7 +196,8 @@ def test_habit_never_joins_unlike_clusters(cluster: Revisited, keys: str) -> Non
         page = Phone(driven).content
         assert all(button.label.endswith("is wrong") for button in page.main_buttons)
         assert page.other_buttons[-1].label == "Same cluster"
-        await driven.press("y", "down", "escape", "y", "y")
+        with patch.object(check_screen, "REPEAT_S", 0):
+            await driven.press("y", "y")
         await run_requests(driven, cluster)
 
     cluster.photograph(cluster.visit, zigzag(), TURNED)

@@ -1,7 +1,7 @@
 """The keys of a check, and the Check screen, which leads through lists away from the tree."""
 
 import math
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from datetime import date
 from functools import partial
 from time import monotonic
@@ -13,7 +13,7 @@ from textual.events import Key
 
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.undo import redo, undo_in_cluster
-from fieldcam.season.queries.checks import OpenedCheck, load_check
+from fieldcam.season.queries.checks import BlockToReview, OpenedCheck, load_check
 from fieldcam.season.queries.forecast import estimate_cutoff
 from fieldcam.season.queries.history import ClusterHistory, load_history
 from fieldcam.ui.terminal.base_app import REPEAT_S
@@ -22,6 +22,7 @@ from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.dialogs.history import HistoryDialog
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
 from fieldcam.ui.tui.screens.base import FullScreen, Page
+from fieldcam.ui.tui.screens.tasks import Chosen
 from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
 from fieldcam.ui.tui.widgets.check import MAX_BUTTONS, CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
@@ -223,11 +224,11 @@ class CheckingPage(Page):
             return
         now_s = monotonic()
         last, at_s = self._last_press
+        self._last_press = action.control, now_s  # A key that is held never gets through.
         is_repeat = last is action.control and now_s - at_s < REPEAT_S
         changed_s = -math.inf
         picture = self.query_one(CheckPanel).picture
         if action.needs_look:
-            self._last_press = action.control, now_s  # A key that is held never gets through.
             changed_s = max(self._button_changed_s, picture.shown_s)
         elif action in view.main and not self.check.is_busy:
             changed_s = self._button_changed_s
@@ -235,12 +236,10 @@ class CheckingPage(Page):
             self.show_notice(Notice("Without color, there are no close-ups to compare.", bad=True))
         elif now_s < changed_s + SETTLE_S:
             self.show_notice(Notice(TOO_EARLY))
-        else:
-            self._last_press = action.control, now_s
-            if action.is_repeatable or not is_repeat:
-                if self.notice.text == TOO_EARLY:
-                    self.show_notice(Notice(""))
-                self.run_in_check(action.run)
+        elif action.is_repeatable or not is_repeat:
+            if self.notice.text == TOO_EARLY:
+                self.show_notice(Notice(""))
+            self.run_in_check(action.run)
 
     def action_move(self, right: int, down: int) -> None:
         """Pass an arrow key to the check."""
@@ -287,7 +286,7 @@ class CheckScreen(CheckingPage):
     view: ReviewView | None
     TITLE = "Check"
     about = (
-        "Click a gray ring to add it, a numbered one to remove, measure or match it.\n"
+        "Y confirms the list, and N corrects it. Click a fruit, or select it with ↑ and ↓.\n"
         "Away from the tree, a confirmation does not say what fell."
     )
     DATA_ACTIONS = frozenset({"control", "undo", "redo"})
@@ -324,6 +323,12 @@ class CheckScreen(CheckingPage):
         self.day = day
         self._number = number
         self.opened = OpenedCheck()
+        self.review: Sequence[BlockToReview] | None = None
+        """As in `Chosen`."""
+        self._is_queue = tag_id is None
+        """Whether a confirmation leads on to the next list."""
+        self._confirmed: tuple[int, date] | None = None
+        """The list that has just led on, to which Undo returns."""
         self._passed: set[tuple[int | None, date | None]] = set()
         """The lists that were shown, to which Next leads again only after all others."""
         self._is_loaded = False
@@ -346,7 +351,7 @@ class CheckScreen(CheckingPage):
         self.state = state
         if (state.season, self.scan) != self._loading:
             self._loading = state.season, self.scan
-            load = partial(load_check, state.season, *self.scan)
+            load = partial(load_check, state.season, *self.scan, self.review is not None)
             self.load_in_background(load, partial(self._set_list, self.scan), CHECK_GROUP)
         self.redraw()
 
@@ -359,7 +364,14 @@ class CheckScreen(CheckingPage):
         if requested != self.scan or self.state is None:
             return
         self._is_loaded = True
+        before, now = self.opened.shown, opened.shown
         self.opened = opened
+        if before and now and (before.tag_id, before.day) == requested and before != now:
+            self._confirmed = None
+            is_confirmed = now.listed.is_confirmed and not before.listed.is_confirmed
+            if is_confirmed and self._is_queue and self._go_on():
+                self._confirmed = now.tag_id, now.day
+                return
         if opened.shown is not None:
             self.tag_id = opened.shown.tag_id
             self.day = opened.shown.day
@@ -374,7 +386,7 @@ class CheckScreen(CheckingPage):
         if (state := self.state) is None or not self.children:
             return
         view = self.check.build_view()
-        self.view = ReviewView(state, self.scan, self.opened, self._is_loaded, self.remaining)
+        self.view = ReviewView(state, self.scan, self.opened, self._is_loaded, self.lists_left)
         band = self.view.build_band(KEYS)
         self.show_check(view)
         panel = self.query_one(CheckPanel)
@@ -395,7 +407,7 @@ class CheckScreen(CheckingPage):
     def list_commands(self) -> Commands:
         """Return Next list, Undo and Redo."""
         assert self.view is not None
-        return list_review_commands(self.view, self.walk, self.action_next_list)
+        return list_review_commands(self.view, self.walk, self.action_next_list, self.action_undo)
 
     def _format_count(self) -> str:
         """Return a note on the count by eye, if the list has or needs one."""
@@ -416,9 +428,14 @@ class CheckScreen(CheckingPage):
         others = [scan for scan in self.opened.unchecked if scan != self.scan]
         return sorted(others, key=lambda scan: scan in self._passed)
 
+    @property
+    def lists_left(self) -> int:
+        """The number of other lists to check, with those of the review's later blocks."""
+        return len(self.remaining) + sum(block.lists for block in self.review or ())
+
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer other lists only if there are any, and the rest only for a list."""
-        if action == "next_list" and not self.remaining:
+        if action == "next_list" and not self.lists_left:
             return False
         if action == "visit" and len(self.opened.days) < 2:
             return False
@@ -433,22 +450,31 @@ class CheckScreen(CheckingPage):
 
     def action_next_list(self) -> None:
         """Show the next list that needs a check. This confirms nothing."""
-        if self.remaining:
-            self._passed.add(self.scan)
+        self.show_notice(Notice(""))
+        self._go_on()
+
+    def _go_on(self) -> bool:
+        """Go to the next list, or else to a review's next block. Return whether there was one."""
+        self._passed.add(self.scan)
+        if self.review and self._passed.issuperset(self.remaining):
+            self.post_message(Chosen.review_first(self.review))
+        elif self.remaining:
             self._go_to(*self.remaining[0])
+        return self.lists_left > 0
 
     def action_visit(self, by: int) -> None:
         """Show the cluster's previous or next visit, if it has one."""
         days = self.opened.days
         index = days.index(self.day) + by if self.day in days else len(days) - 1
         if self.opened.shown is not None and 0 <= index < len(days):
+            self.show_notice(Notice(""))
             self._go_to(self.opened.shown.tag_id, days[index])
 
     def _go_to(self, tag_id: int, day: date) -> None:
         assert self.state is not None
         self.tag_id = tag_id
         self.day = day
-        self.show_notice(Notice(""))
+        self._confirmed = None
         self.show(self.state)
 
     def action_history(self) -> None:
@@ -467,8 +493,12 @@ class CheckScreen(CheckingPage):
             ask_for_count(self.app, self.walk, shown.tag_id, shown.day)
 
     def action_undo(self) -> None:
-        """Close the open question, or else undo the last change to this cluster."""
-        if not self.go_back() and self.tag_id is not None:
+        """Close the open question, or else undo the last change, even if that has led on."""
+        if self.go_back():
+            return
+        if self._confirmed is not None:
+            self._go_to(*self._confirmed)
+        if self.tag_id is not None:
             self.walk.do(undo_in_cluster, self.tag_id)
 
     def action_redo(self) -> None:

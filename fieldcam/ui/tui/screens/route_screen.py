@@ -98,7 +98,7 @@ class RouteScreen(Page):
 
     TITLE = "Route"
     about = (
-        "Select a cluster with the arrow keys. Enter goes there, and C shows its list.\n"
+        "Select a cluster with the arrow keys. Enter goes there, or at a desk to its photo.\n"
         "Tab leads through the lists that need a check."
     )
     DATA_ACTIONS = frozenset({"undo"})
@@ -112,15 +112,17 @@ class RouteScreen(Page):
         MENU_BINDING,
     ]
 
-    def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
+    def __init__(
+        self, walk: Walk, state: WalkState | None = None, is_at_desk: bool = False
+    ) -> None:
         super().__init__(walk, state)
+        self._is_at_desk = is_at_desk
         self._tags: dict[Coordinate, int] = {}
         self._today: BlockDay | None = None
         self._unchecked = 0
         """The number of lists of all visits that need a check."""
         self._cutoffs_mm_per_day: dict[tuple[date, str], float | None] = {}
         """By day and treatment."""
-        """The block's cutoff by day, as far as it has been computed for the current state."""
 
     def body(self) -> ComposeResult:
         """Yield the grid, the selected cluster and the visits."""
@@ -226,8 +228,10 @@ class RouteScreen(Page):
         self.action_go()
 
     def action_go(self) -> None:
-        """Move the walk to the selected cluster and close the screen."""
-        if self._selected is not None:
+        """Move the walk to the selected cluster and close the screen, or show its photos."""
+        if self._is_at_desk and self.state is not None and self.state.season.captures:
+            self.call_later(self.action_check)
+        elif self._selected is not None:
             self.walk.do(go_to, self._selected)
             self.app.pop_screen()
 

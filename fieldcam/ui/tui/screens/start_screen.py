@@ -17,6 +17,7 @@ from textual.events import Resize
 from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.errors import InputError
+from fieldcam.season.queries.checks import BlockToReview, list_blocks_to_review
 from fieldcam.season.queries.progress import (
     BlockProgress,
     list_block_names,
@@ -245,6 +246,17 @@ class StartScreen(FullScreen):
     def action_walk(self) -> None:
         """Leave for the camera's walk."""
         self._measure(Task.CAMERA)
+
+    def action_check(self) -> None:
+        """Leave to review the lists of all blocks."""
+
+        def leave(blocks: Sequence[BlockToReview]) -> None:
+            if blocks:
+                self.post_message(Chosen.review_first(blocks))
+            else:
+                self.show_notice(Notice("No list needs a look."))
+
+        self.load_in_background(partial(list_blocks_to_review, self._data), leave, "choice")
 
     def action_sync(self) -> None:
         """Ask where to sync to."""

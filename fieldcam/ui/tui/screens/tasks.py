@@ -1,10 +1,13 @@
 """The tasks for which the Start screen or the Import screen is left."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 from enum import Enum, auto
 
 from textual.message import Message
+
+from fieldcam.season.queries.checks import BlockToReview
 
 
 class Task(Enum):
@@ -28,3 +31,10 @@ class Chosen(Message):
     """The name of a stored block, or None to ask for a new one."""
     day: date | None = None
     """The visit to open, if it is not today's."""
+    review: Sequence[BlockToReview] | None = None
+    """The blocks that follow this one in a review, or None if this is no review."""
+
+    @classmethod
+    def review_first(cls, blocks: Sequence[BlockToReview]) -> Chosen:
+        """Return the task of checking the first of some blocks, and then the others."""
+        return cls(Task.CHECK, blocks[0].name, blocks[0].last_visit, blocks[1:])

@@ -30,6 +30,7 @@ class Step(StrEnum):
 
     WALK = "Walk"
     SYNC = "Sync"
+    CHECK = "Check"
     FORECAST = "Forecast"
     CALIPERS = "Calipers"
     VIDEOS = "Videos"
@@ -39,6 +40,7 @@ class Step(StrEnum):
 STEP_KEYS = {
     Step.WALK: "w",
     Step.SYNC: "s",
+    Step.CHECK: "c",
     Step.FORECAST: "g",
     Step.CALIPERS: "m",
     Step.VIDEOS: "v",
@@ -47,6 +49,7 @@ STEP_KEYS = {
 STEP_TEXTS = {
     Step.WALK: "Size tagged clusters with the stereo camera",
     Step.SYNC: "Copy photos and records to {remote}",
+    Step.CHECK: "Review the lists that most need a look, in all blocks",
     Step.FORECAST: "See whether to thin again",
     Step.CALIPERS: "Type sizes, or open a spreadsheet",
     Step.VIDEOS: "Measure a phone's videos (experimental)",
