@@ -19,6 +19,7 @@ import numpy as np
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import FruitletState
+from fieldcam.report.names import shorten_names
 from fieldcam.report.page import Html
 from fieldcam.report.summary import ForecastSummary, GrowthRates
 from fieldcam.report.trials import TrialSummary
@@ -42,7 +43,9 @@ SIZE_IN = (5.4, 2.8)
 MIN_TICK_FRACTION = 0.12
 """The minimum distance between date labels, as a fraction of the axis."""
 _MIN_BINS, _MAX_BINS = 8, 40
-WIDE_IN, PANELS_ACROSS, MAX_LABEL_CHARS = 7.2, 3, 32
+WIDE_IN, PANELS_ACROSS, MAX_LABEL_CELLS = 7.2, 3, 32
+TITLE_CELLS = 66
+"""The letters that fit across the panels of a plot."""
 _CURVES = (
     ("dropped or will drop", {FruitletState.ABSCISE, FruitletState.FALLEN}, BAD, (0, (3, 1.5))),
     ("will set", {FruitletState.PERSIST}, GOOD, "-"),
@@ -198,6 +201,7 @@ def plot_rate_histogram(rates: GrowthRates) -> Html:
 
 def plot_sets(trial: TrialSummary) -> Html:
     """Plot each group's fruit set with its 90% interval, and each of its trees as a point."""
+    names = [row.group.name for row in trial.groups]
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
@@ -209,7 +213,7 @@ def plot_sets(trial: TrialSummary) -> Html:
                 if prediction.interval90_pct is not None:
                     axes.plot(prediction.interval90_pct, [index - 0.1] * 2, "|-", color=INK)
                 axes.plot(prediction.set_pct, index - 0.1, "s", color=INK)
-        axes.set_yticks(range(len(trial.groups)), [_shorten(k.group.name) for k in trial.groups])
+        axes.set_yticks(range(len(trial.groups)), shorten_names(names, MAX_LABEL_CELLS))
         axes.set_ylim(len(trial.groups) - 0.4, -0.6)
         axes.set_xlim(left=0)
         axes.set_xlabel("predicted fruit set (%)")
@@ -222,12 +226,13 @@ def plot_growth_curves(summaries: Mapping[str, ForecastSummary]) -> Html:
     """Plot each fruitlet's diameters by its predicted fate, in a panel with each title."""
     columns = min(len(summaries), PANELS_ACROSS)
     rows = -(-len(summaries) // columns)
+    titles = shorten_names(list(summaries), TITLE_CELLS // columns)
     days = sorted({visit.day for summary in summaries.values() for visit in summary.visits})
 
     def draw(figure: Figure) -> None:
         panels = figure.subplots(rows, columns, sharex=True, sharey=True, squeeze=False).ravel()
         lines = {}
-        for axes, (title, summary) in zip(panels, summaries.items(), strict=False):
+        for axes, title, summary in zip(panels, titles, summaries.values(), strict=False):
             for name, states, color, dash in _CURVES:
                 points = []
                 for fruitlet in (k.fruitlet for k in summary.fruitlets if k.state in states):
@@ -236,7 +241,7 @@ def plot_growth_curves(summaries: Mapping[str, ForecastSummary]) -> Html:
                     points.append((np.nan, np.nan))  # One broken line is drawn much faster.
                 if points:
                     (lines[name],) = axes.plot(*np.array(points).T, color=color, ls=dash, lw=0.4)
-            axes.set_title(_shorten(title))
+            axes.set_title(title)
         for axes in panels[len(summaries) :]:
             axes.set_axis_off()
         _date_axis(panels[0], days[0], days, MIN_TICK_FRACTION * columns)
@@ -247,12 +252,6 @@ def plot_growth_curves(summaries: Mapping[str, ForecastSummary]) -> Html:
 
     size_in = SIZE_IN if columns == 1 else (WIDE_IN, 0.5 + 1.7 * rows)
     return render_svg(size_in, draw, "Growth curves by predicted fate")
-
-
-def _shorten(name: str) -> str:
-    """Shorten a name in its middle, because the end tells treatments apart."""
-    half = MAX_LABEL_CHARS // 2
-    return name if len(name) <= MAX_LABEL_CHARS else f"{name[: half - 1]}…{name[-half:]}"
 
 
 def _trend_values(summary: ForecastSummary) -> tuple[list[float], list[Interval]]:

@@ -10,6 +10,7 @@ from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice
+from fieldcam.report.names import shorten_names
 from fieldcam.report.summary import CropVerdict, ForecastSummary
 from fieldcam.report.trials import TrialSummary
 from fieldcam.ui.tui.text.setup import Subject
@@ -19,7 +20,7 @@ from fieldcam.ui.views.band import Band, Tone
 CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")
 MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "sure")
 BAR_CELLS, MAX_TREE_CHARS = 15, 6
-MAX_TREATMENT_CHARS = 12
+MAX_TREATMENT_CELLS = 12
 TREE_HEADINGS = ("<tree", "set", "likely", "<0%         100%")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
 LOOKS = {
@@ -92,11 +93,9 @@ def list_group_rows(trial: TrialSummary) -> Iterator[tuple[str, ...]]:
     """Yield the headings, and then each treatment's cells, short enough for 80 columns."""
     _, trees, fruit_set, interval, *difference, _, advice = trial.headings
     yield "<treatment", trees, fruit_set, interval, *difference, "crop", f"<{advice}"
-    for row in trial.groups:
+    names = [row.group.treatment or "(none)" for row in trial.groups]
+    for name, row in zip(shorten_names(names, MAX_TREATMENT_CELLS), trial.groups, strict=True):
         _, *figures, advice = trial.format_row(row)
-        name = row.group.treatment or "(none)"
-        if len(name) > MAX_TREATMENT_CHARS:  # The end often has the rate.
-            name = f"{name[:5]}…{name[6 - MAX_TREATMENT_CHARS :]}"
         yield name, *figures, advice.replace("RECOMMENDATION", "ADVICE")
 
 

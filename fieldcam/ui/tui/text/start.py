@@ -6,12 +6,13 @@ from enum import StrEnum
 from textwrap import fill
 from typing import NamedTuple
 
-from rich.cells import cell_len, set_cell_size
+from rich.cells import cell_len
 
 from fieldcam._util.text import format_count, format_day
 from fieldcam.growth.recommendation import RecommendationCode, plan_next_visit
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.report.names import shorten
 from fieldcam.season.queries.progress import BlockProgress
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.ui.views.band import Band, Tone
@@ -109,8 +110,8 @@ def format_block_rows(
     """Return each block's name, variety, visits and advice with their styles, within `width`."""
     rows = []
     for block in blocks:
-        name = _shorten(block.name, width // 4)
-        variety = _shorten(block.variety, width // 7)
+        name = shorten(block.name, width // 4)
+        variety = shorten(block.variety, width // 7)
         visits = format_count(block.visits, "visit")
         rows.append([(name, "bold"), (variety, ""), (visits, "")])
     for column in zip(*rows, strict=True):
@@ -121,10 +122,6 @@ def format_block_rows(
             (fill(due.text, max(width, 1)), "bold $warning" if due.step is Step.FORECAST else "")
         )
     return rows
-
-
-def _shorten(text: str, cells: int) -> str:
-    return text if cell_len(text) <= cells else f"{set_cell_size(text, cells - 1)}…"
 
 
 def choose_step(
