@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from fieldcam._util.text import format_count, format_optional
+from fieldcam._util.text import format_count, format_day, format_optional
 from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.report.growth_text import format_percent
@@ -22,6 +22,7 @@ from fieldcam.report.page import (
 from fieldcam.report.plots import plot_growth_curves, plot_rate_histogram, plot_sets, plot_trend
 from fieldcam.report.summary import REPORTED_STRIPS, ClusterSummary, CropVerdict, ForecastSummary
 from fieldcam.report.trials import TrialSummary
+from fieldcam.types import SizeSource
 
 VERDICT_CLASSES = {
     CropVerdict.TOO_MANY: "bad",
@@ -53,6 +54,7 @@ def render_forecast_page(summary: ForecastSummary) -> str:
             "growth_summary.html",
             title=title,
             subtitle=_format_subtitle(summary),
+            inputs=_format_inputs(summary),
             tone=VERDICT_CLASSES[summary.advice.verdict],
             summary=summary,
         ),
@@ -99,6 +101,7 @@ def render_trial_page(trial: TrialSummary) -> str:
         table(trial.headings, map(trial.format_row, trial.groups), trial.alignment),
         element("p", " ".join(trial.caption), "quiet"),
         _list_section("Advice", trial.list_reasons(with_options=False)),
+        _list_section("What the advice rests on", _list_inputs(summaries)),
         _list_section("Warnings", trial.list_warnings()),
         _list_section("Assumptions", trial.list_assumptions()),
         _list_section("Method", ["Each group is forecast as a block of its own.", *first.method]),
@@ -129,12 +132,39 @@ def _tree_section(summaries: Mapping[str, ForecastSummary]) -> Html:
     return section("Trees", table(head, rows, ">>>>".rjust(len(head), "<"))) if trees else Html("")
 
 
+def _format_inputs(summary: ForecastSummary) -> str:
+    """State the grower's own figures, in which a typo would change the advice."""
+    plan = summary.plan
+    bloom = "not given" if plan is None else f"{plan.bloom_clusters:.0f} clusters/tree"
+    target = f"{plan.target_fruit:.0f} fruit/tree" if plan and plan.target_fruit else "not given"
+    sprays = [
+        " ".join(filter(None, (format_day(spray.sprayed_on), spray.product, spray.rate)))
+        for spray in summary.sprays
+    ]
+    no_spray = "not given" if summary.report.recommendation.evidence.sprays is None else "none"
+    return f"Bloom count: {bloom}. Target: {target}. Sprays: {', '.join(sprays) or no_spray}."
+
+
+def _list_inputs(summaries: Mapping[str, ForecastSummary]) -> list[str]:
+    """State each group's inputs, or only one line if they are all alike."""
+    inputs = {name: _format_inputs(summary) for name, summary in summaries.items()}
+    distinct = set(inputs.values())
+    return list(distinct) if len(distinct) == 1 else [f"{k}. {text}" for k, text in inputs.items()]
+
+
+def _name_instruments(summary: ForecastSummary) -> str:
+    """Name every instrument that gave a size, as in "camera and calipers"."""
+    sightings = (seen for row in summary.fruitlets for _, seen in row.fruitlet.seen_on)
+    used = {seen.source or summary.measured_by for seen in sightings if seen.diameter_mm}
+    return " and ".join(source for source in SizeSource if source in used) or summary.measured_by
+
+
 def _format_subtitle(summary: ForecastSummary) -> str:
     """Describe the forecast's dates, measuring method, sample size and last spray."""
     end = _format_visit(summary.prediction.end)
     text = (
         f"Growth from {_format_visit(summary.prediction.start)} to {end}"
-        f" ({summary.days:g} days), measured by {summary.measured_by}."
+        f" ({summary.days:g} days), measured by {_name_instruments(summary)}."
         f" Baseline visit on {_format_visit(summary.baseline)}:"
         f" {format_count(len(summary.baseline.clusters), 'cluster')},"
         f" {format_count(summary.counts.initial, 'fruitlet')}."
@@ -191,14 +221,9 @@ def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
     clusters = sorted(clusters, key=lambda cluster: cluster.strip is None)
     rows = [_cluster_row(cluster) for cluster in clusters]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized"]
-    columns = "<<>>>"
-    if any(cluster.strip for cluster in clusters):
-        rows = [[_strip(cluster), *row] for cluster, row in zip(clusters, rows, strict=True)]
-        head = ["", *head]
-        columns = f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."
     rest = element("p", more, "paper") if len(rows) > REPORTED_STRIPS else ""
-    listed = element("div", table(head, rows, columns), "first-on-paper")
+    listed = element("div", table(head, rows, "<<>>>"), "first-on-paper")
     has_some_photos = bool(clusters) and clusters[0].strip and not clusters[-1].strip
     about = element("p", SOME_PHOTOS, "quiet") if has_some_photos else ""
     return section("Clusters", about, rest, listed)
@@ -209,7 +234,8 @@ def _cluster_row(cluster: ClusterSummary) -> list[str]:
     if cluster.tree is not None:
         name.append(f"tree {cluster.tree}")
     counts = cluster.counts.persist, cluster.counts.abscise, cluster.counts.not_seen
-    return [_lines(name), _lines(cluster.fruitlet_lines), *map(str, counts)]
+    fruitlets = Html("").join([_strip(cluster), _lines(cluster.fruitlet_lines)])
+    return [_lines(name), element("div", fruitlets, "fruitlets"), *map(str, counts)]
 
 
 def _strip(cluster: ClusterSummary) -> str:

@@ -45,7 +45,10 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Update fieldcam on this machine.",
     ),
     Code.CORRUPT_RESULTS: ("Unreadable results were left out: {items}.", "Run `fieldcam recover`."),
-    Code.CONFLICTS: ("Two crews disagree about {items}.", "Run `fieldcam office status`."),
+    Code.CONFLICTS: (
+        "Two crews, or a crew and the office, disagree about {items}.",
+        "Run `fieldcam office status`.",
+    ),
     Code.FUTURE_DATES: ("A visit is in the future: {items}.", _FIX_DATE),
     Code.ODD_YEAR: ("A visit is far in the past: {items}.", _FIX_DATE),
     Code.LONG_INTERVAL: ("Visits are months apart: {items}.", _FIX_DATE),

@@ -132,3 +132,19 @@ def test_plot_and_text_show_the_same_target() -> None:
         )
     )
     assert text.count("target 90.25") == 2
+
+
+@pytest.mark.parametrize(
+    ("sprays", "stated"),
+    [(None, "not given"), ((), "none"), ((SprayRecord(date(2026, 5, 10), "NAA"),), "May 10 NAA")],
+)
+def test_page_states_the_inputs_and_every_instrument(
+    sprays: tuple[SprayRecord, ...] | None, stated: str
+) -> None:
+    first, *others = measured().fruitlets
+    by_hand = {day: replace(k, source=SizeSource.CALIPERS) for day, k in first.sightings.items()}
+    record = replace(measured(), fruitlets=(replace(first, sightings=by_hand), *others))
+    report = compute_growth_report(record, (None, None), CropPlan(700, 110), sprays)
+    text = extract_page_text(render_forecast_page(summarize_forecast(report)))
+    assert f"Bloom count: 700 clusters/tree. Target: 110 fruit/tree. Sprays: {stated}." in text
+    assert "measured by camera and calipers" in text
