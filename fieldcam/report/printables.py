@@ -28,6 +28,8 @@ MARGIN_MM = 10.0
 QUIET_CELLS = 2
 """The white margin around a tag. The detector needs one cell."""
 LABEL_MM = 4.0
+TAB_MM, HOLE_MM = 8.0, 4.0
+"""The height of the strip above the white margin, and the width of its hole for the tie."""
 CAPTION_MM = 3.5
 """The height of the line for a tag's block and tree."""
 RULER_MM = 100
@@ -64,9 +66,9 @@ class SheetLayout:
 
     @property
     def card_mm(self) -> tuple[float, float]:
-        """The width and height of a card: the tag, its quiet zone and the number below."""
+        """The width and height of a card: the tab, the tag, its quiet zone and its number."""
         side = self.tag_size_mm + 2 * QUIET_CELLS * self.cell_mm
-        return side, side + LABEL_MM + self.caption_mm
+        return side, TAB_MM + side + LABEL_MM + self.caption_mm
 
     @property
     def grid(self) -> tuple[int, int]:
@@ -136,24 +138,30 @@ def _begin_page(canvas: Canvas, title: str) -> None:
 
 
 def _draw_card(canvas: Canvas, layout: SheetLayout, index: int, tag_id: int, caption: str) -> None:
-    """Draw the card at an index on the page: its cut marks, its tag and its two lines of text."""
+    """Draw the card at an index on the page: its cut marks, its hole, its tag and its text."""
     x_mm, y_mm = layout.corner_mm(index)
     width_mm, height_mm = layout.card_mm
     for x, y in product((x_mm, x_mm + width_mm), (y_mm, y_mm + height_mm)):
         canvas.line(x - ARM_MM, y, x + ARM_MM, y)
         canvas.line(x, y - ARM_MM, x, y + ARM_MM)
     quiet_mm = QUIET_CELLS * layout.cell_mm
-    top_left_mm = x_mm + quiet_mm, y_mm + height_mm - quiet_mm
+    top_left_mm = x_mm + quiet_mm, y_mm + height_mm - TAB_MM - quiet_mm
     _draw_cells(canvas, render_tag_cells(tag_id), top_left_mm, layout.cell_mm)
     center_mm = x_mm + width_mm / 2
+    canvas.circle(center_mm, y_mm + height_mm - TAB_MM / 2, HOLE_MM / 2)
     canvas.setFont(FONT, LABEL_MM)
     canvas.drawCentredString(center_mm, y_mm + layout.caption_mm + 1.5, str(tag_id))
     if caption:
         font = _load_caption_font()
-        caption = "".join(k if ord(k) in font.face.charToGlyph else "?" for k in caption)
+        caption = "".join(k if can_print(k) else "?" for k in caption)
         fitting_mm = (width_mm - 2 * ARM_MM) / font.stringWidth(caption, 1)
         canvas.setFont(font.fontName, min(TEXT_MM, fitting_mm))
         canvas.drawCentredString(center_mm, y_mm + 1.8, caption)
+
+
+def can_print(caption: str) -> bool:
+    """Return whether the font has all of a caption's letters."""
+    return all(ord(letter) in _load_caption_font().face.charToGlyph for letter in caption)
 
 
 @cache

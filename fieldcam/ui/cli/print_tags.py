@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 DEFAULT_COUNT = 70
 PRINT_HINT = (
     "Print on one side at 100%, without fitting to the page. The ruler must measure 100 mm."
+    " Punch each card at its circle, and tie it there."
 )
 
 
@@ -48,7 +49,13 @@ def print_tags(
             and their size is checked against its others.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.report.printables import CAPTION_MM, Paper, SheetLayout, make_tag_sheets
+    from fieldcam.report.printables import (
+        CAPTION_MM,
+        Paper,
+        SheetLayout,
+        can_print,
+        make_tag_sheets,
+    )
     from fieldcam.season.commands.blocks import check_tag_size_change, load_block
     from fieldcam.storage.store.folder import resolve_data_path
 
@@ -80,6 +87,8 @@ def print_tags(
     }
     written = f"Wrote tags {first}-{last} ({format_count(pages, 'page')}) to {out}."
     emit_either(as_json, document, [written, PRINT_HINT])
+    if not all(map(can_print, captions.values())):
+        narrate('The font lacks some letters, which are printed as "?". Write those in by hand.')
     if season is not None and season.captures:
         if check_tag_size_change(tag_size_mm, season):
             narrate(

@@ -149,3 +149,15 @@ def test_wrong_usage_gives_one_line_error(
 def test_caption_keeps_the_letters_that_the_font_has(caption: str, printed: str) -> None:
     document = make_tag_sheets({7: caption}, SheetLayout(Paper.A4, TAG_SIZE_MM, caption_mm=3.5))
     assert printed in PdfDocument(document)[0].get_textpage().get_text_range()
+
+
+@pytest.mark.parametrize(("tree", "is_told"), [("東1", True), ("Żółta 1", False)])
+def test_letters_that_cannot_be_printed_are_reported(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], tree: str, is_told: bool
+) -> None:
+    route = tmp_path / "route.csv"
+    route.write_text(f"tree,tag\n{tree},1\n", encoding="utf-8")
+    options = ["--block", "North", "--data", str(tmp_path / "data")]
+    assert main(["route", "import", str(route), *options]) == ExitCode.OK
+    assert main(["tags-print", str(tmp_path / "tags.pdf"), *options]) == ExitCode.OK
+    assert ("lacks some letters" in capsys.readouterr().err) == is_told
