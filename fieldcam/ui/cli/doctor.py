@@ -67,6 +67,7 @@ def run_checks(data: Path) -> Iterator[Check]:
         "calibration": lambda: _check_calibration_and_accuracy(data),
         "camera": lambda: check_cameras(data) if system.IS_LINUX else [],
         "genicam": lambda: check_genicam() if system.IS_LINUX else [],
+        "terminal": lambda: [check_terminal()],
         "sound": lambda: [check_sound()],
         "sleep": lambda: [check_sleep()],
     }
@@ -99,6 +100,16 @@ def check_clock() -> Check:
     day = to_visit_date(now())
     warning = format_clock_warning(day, ())
     return Check("clock", Health.WARNING if warning else Health.GOOD, warning or f"today is {day}")
+
+
+def check_terminal() -> Check:
+    """Say how to check lists, and name the remedies for the terminals that garble the app."""
+    text = "check lists on the phone's page, or in a terminal with sixel or kitty graphics."
+    if "STY" in os.environ:
+        text += " GNU screen drops the colors unless you unset COLORTERM."
+        return Check("terminal", Health.WARNING, text)
+    text += " If rows overflow, set the terminal's ambiguous characters to narrow."
+    return Check("terminal", Health.GOOD, text)
 
 
 def check_sound() -> Check:
