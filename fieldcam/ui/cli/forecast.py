@@ -27,6 +27,7 @@ SPRAY_QUESTION = (
     "The crop is heavy, but a recent spray may still be acting. When did you last spray thinner?\n"
     "Type the date as YYYY-MM-DD, or none. Press Enter to see the figures without advice."
 )
+_RARE = Parameter(group=Group("Options for trials and other visits", sort_key=102))
 Forecaster = Callable[..., "fieldcam.Comparison"]
 
 
@@ -90,11 +91,11 @@ def print_forecast(
     *,
     block: Name | None = None,
     all_blocks: Annotated[Switch, Parameter(name="--all")] = False,
-    control: Name | None = None,
-    start: Annotated[Day | None, Parameter(name="--from")] = None,
-    end: Annotated[Day | None, Parameter(name="--to")] = None,
-    baseline: Day | None = None,
-    as_of: Day | None = None,
+    control: Annotated[Name | None, _RARE] = None,
+    start: Annotated[Day | None, Parameter(name="--from"), _RARE] = None,
+    end: Annotated[Day | None, Parameter(name="--to"), _RARE] = None,
+    baseline: Annotated[Day | None, _RARE] = None,
+    as_of: Annotated[Day | None, _RARE] = None,
     sprayed: Annotated[
         Sequence[date | None], parse_with(_parse_spray, "DATE|none", repeated=True)
     ] = (),
@@ -102,7 +103,7 @@ def print_forecast(
     photos: PhotoOptions = PhotoOptions(),
     answers: Answers = Answers(),
     report: Path | None = None,
-    trees: Path | None = None,
+    trees: Annotated[Path | None, _RARE] = None,
     details: Switch = False,
     as_json: Json = False,
     data: DataFolder = None,

@@ -34,11 +34,11 @@ class TableOptions:
         per_cm2: Target fruit per cm2 of trunk cross-section.
     """
 
+    bloom_clusters: PositiveNumber | None = None
+    target: PositiveNumber | None = None
     dates: Annotated[tuple[date, ...] | None, parse_with(_parse_dates, "D1,D2,...")] = None
     role: Roles = ()
     ignore_unread: Switch = False
-    bloom_clusters: PositiveNumber | None = None
-    target: PositiveNumber | None = None
     trunk: Annotated[str | None, Parameter(metavar="GIRTH")] = None
     per_cm2: PositiveNumber | None = None
 
