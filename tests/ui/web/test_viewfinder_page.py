@@ -393,6 +393,24 @@ def test_page_reconnects_after_the_app_restarts(walk: WalkHarness) -> None:
     assert walk.now.load_list(TAG).is_confirmed
 
 
+def test_replaced_phone_says_so_and_stops_asking(walk: WalkHarness) -> None:
+    async def use() -> None:
+        async with open_chromium() as page:
+            await page.clock.install()
+            async with run_app(walk, page):
+                await wait_for_band(page, "CHECK")
+                await page.context.clear_cookies()
+                await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+                await page.get_by_role("heading", name="Not paired").wait_for()
+                requests: list[str] = []
+                page.on("request", lambda request: requests.append(request.url))
+                await page.clock.run_for(10_000)
+                await page.evaluate("fetch('/viewfinder.css').then(() => null)")
+                assert len(requests) == 1
+
+    asyncio.run(use())
+
+
 def test_displaced_tab_stays_away_until_it_is_tapped(walk: WalkHarness) -> None:
     async def use() -> None:
         async with open_chromium() as first, run_app(walk, first):
@@ -439,7 +457,7 @@ def test_new_button_waits_and_silence_covers_the_page(walk: WalkHarness) -> None
                 await wait_for_band(page, "CHECK")
                 await page.get_by_role("button", name="Confirm 5 fruitlets").wait_for()
                 await page.clock.run_for(690)
-                await page.get_by_role("button", name="One is hidden").click(force=True)
+                await page.get_by_role("button", name="Correct").click(force=True)
                 await page.clock.run_for(20)
                 await page.get_by_role("button", name="Confirm 5 fruitlets").click(force=True)
                 await wait_for_band(page, "DONE")

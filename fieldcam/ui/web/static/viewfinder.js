@@ -6,6 +6,7 @@ const RECONNECT_MS = 500;
 const PAIRING_TIMEOUT_MS = 5000;
 // The close code for the oldest of too many tabs. If it came back, it would displace the next.
 const DISPLACED = 4000;
+const OTHER_TABS = ["Paused", "The viewfinder is open in other tabs. Tap here to use this one."];
 // A tap this soon after a control changed was meant for the control that it replaced.
 const TAP_GUARD_MS = 700;
 
@@ -268,7 +269,7 @@ async function pair() {
     const signal = AbortSignal.timeout(PAIRING_TIMEOUT_MS);
     const response = await fetch(location.pathname, { method: "POST", signal });
     if (response.ok) history.replaceState(null, "", "/");
-    else return setText("reason", await readReason(response));
+    else return waitForTap("Not paired", await readReason(response));
   } catch {
     return reconnect();
   }
@@ -280,9 +281,10 @@ async function connect() {
   if (document.hidden || document.prerendering) return;
   if (location.pathname !== "/") return pair();
   const ownAttempt = attempt;
-  const isServed = await isPageServed();
+  const refusal = await readRefusal();
   if (ownAttempt !== attempt) return;
-  if (!isServed) return reconnect();
+  if (refusal === null) return reconnect();
+  if (refusal) return waitForTap("Not paired", refusal);
   const current = new WebSocket(`ws://${location.host}/ws`);
   let drawing = Promise.resolve();
   current.onmessage = ({ data }) => {
@@ -296,7 +298,7 @@ async function connect() {
     drawing.then(() => current.send(JSON.stringify({ type: "ack" })));
   };
   current.onopen = restartWatchdog;
-  current.onclose = ({ code }) => (code === DISPLACED ? waitForTap() : reconnect());
+  current.onclose = ({ code }) => (code === DISPLACED ? waitForTap(...OTHER_TABS) : reconnect());
   socket = current;
   restartWatchdog();
 }
@@ -316,30 +318,29 @@ function disconnect() {
 }
 
 function reconnect() {
-  disconnect();
+  waitForTap("No connection", "");
   watchdog = setTimeout(connect, RECONNECT_MS);
 }
 
-function waitForTap() {
+function waitForTap(problem, reason) {
   disconnect();
-  setText("reason", "The viewfinder is open in other tabs. Tap here to use this one.");
+  setText("problem", problem);
+  setText("reason", reason);
 }
 
+// Return why the app refuses this browser, "" if it does not, or null if it cannot be reached.
 // A WebSocket does not reveal why it was refused, and Firefox delays one after failed attempts.
-async function isPageServed() {
+async function readRefusal() {
   try {
     const response = await fetch("/", { signal: AbortSignal.timeout(HEARTBEAT_TIMEOUT_MS) });
-    setText("reason", response.ok ? "" : await readReason(response));
-    return response.ok;
+    return response.ok ? "" : (await readReason(response)) || null;
   } catch {
-    setText("reason", "");
-    return false;
+    return null;
   }
 }
 
 function start() {
-  setText("problem", "No connection");
-  setText("reason", "");
+  waitForTap("No connection", "");
   // Timers stand still while a phone is locked, so the content may be old when it wakes.
   for (const change of ["visibilitychange", "prerenderingchange"]) {
     document.addEventListener(change, reconnect);
