@@ -6,11 +6,12 @@ Each message starts with the number of its invariant:
 2. Every cluster is measured, bare, skipped or visibly to do, and no failure counts as fewer fruit.
 3. A good loop around a cluster that is to do measures it.
 4. Repaired lists hold the true fruitlets, the crop load is that of the lists, and advice is right.
-5. The screen's state, the SQL tables and the forecast agree, and so do the crews.
+5. The screen's state, the SQL tables and the forecast agree, and so do the crews and the office.
 6. Walking on, a restart, a sync, an unusable photo, a withdrawn pass or table, a treatment and a
    caliper sheet beside photos change no list.
 7. A confirmation changes no member and no count, and adds no fall that its button did not name.
-   An answer about two visits drops only one of them, and a stray touch can be taken back.
+   An answer about two visits drops only one of them, and a stray touch or key can be taken back.
+   Undo discards no photo that the camera took by itself, and a removal is no fall.
 8. Neither a new analysis nor the check of another visit changes a stored list's members.
 
 If the views alone cannot prevent a breach of the first three, it is counted as a `TrackerError`.

@@ -6,13 +6,14 @@ They change a list only with the buttons that its check offers.
 import math
 import re
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import date
 from functools import partial
 from itertools import count
 from pathlib import Path
+from random import Random
 from typing import Any
 from unittest.mock import patch
 
@@ -868,6 +869,7 @@ class WalkingCrew(Crew):
             self.walk.deliver_results()
             orchard.rng.choice([self._retake_by_mistake, self._skip_by_mistake])(tag_id)
             self._check(tag_id)
+        self._press_by_mistake(tag_id)
         if self._is_ambiguous(tag_id) or (not orchard.is_large and orchard.rng.random() < 0.3):
             self._walk_on(tag_id)
         if orchard.happens(Behavior.BLURRED_PHOTO):
@@ -883,6 +885,38 @@ class WalkingCrew(Crew):
             if self._load_list(tag_id).is_confirmed:
                 self.open_check(tag_id).reopen()
             self._give_at(tag_id, captures.retake)
+
+    def _press_by_mistake(self, tag_id: int) -> None:
+        """Perhaps press a key of the Walk screen without meaning to, and then U."""
+        # With a generator of its own, this leaves the rest of each seed's story as it is.
+        rng = Random(f"key {self.orchard.seed} {self.day} {tag_id}")
+        if Behavior.UNDO not in self.orchard.behaviors or rng.random() < 0.5:
+            return
+        self.walk.deliver_results()
+        state = self.walk.state
+        listed = state.fruitlets
+        if state.tag_id != tag_id or not listed.used or listed.is_confirmed or state.question:
+            return
+        check = self.open_check(tag_id, is_at_tree=True)
+        keys: dict[str, Callable[[], object]] = {
+            "L": partial(self.command, captures.write_note, "Wasps"),
+            "X": partial(self.command, navigation.go_to_next_tree),
+            "N": partial(check.press, Control.DENY),
+            "Y": partial(check.press, Control.CONFIRM),
+        }
+        key = rng.choice(list(keys))
+        with self.changing_nothing(tag_id, f"presses {key} by mistake, and then U"):
+            keys[key]()
+            if check.model.is_busy:
+                check.press(Control.BACK)
+            else:
+                self.command(undo.undo_last)
+        after = self.walk.state
+        photos = [
+            {k.id for k in s.season.get_scan(tag_id, self.day).active} for s in (state, after)
+        ]
+        assert photos[0] == photos[1], "7: Undo discarded a photo"
+        assert (after.tag_id, after.route) == (tag_id, state.route), "7: Undo left another route"
 
     def _retake_by_mistake(self, tag_id: int) -> None:
         self._give_at(tag_id, captures.retake)

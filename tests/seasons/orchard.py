@@ -49,7 +49,7 @@ class Behavior(Enum):
     SKIP = auto()
     NEXT_DAY = auto()
     UNDO = auto()
-    """This includes Redo, and stray touches on the picture."""
+    """This includes Redo, stray touches on the picture, and keys pressed by mistake."""
     COUNT = auto()
     CALIPERS = auto()
     SHEET_BESIDE_PHOTOS = auto()

@@ -32,6 +32,7 @@ from seasons.orchard import (
     TrackerError,
 )
 from seasons.stick import Stick
+from seasons.supervision import correct_at_office
 from seasons.thinning_trial import run_trial
 from seasons.upgrade import Upgrade
 
@@ -138,6 +139,8 @@ def _run(
     for crew in crews:
         with crew.laptop.opened() as store:
             assert read_table(store) == table, f"5: {crew.laptop.path.name} differs from the office"
+
+    correct_at_office(orchard, laptops, office, stick)
 
     def sync() -> None:
         _sync(crews, stick)

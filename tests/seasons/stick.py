@@ -16,6 +16,7 @@ from support.screens import SMALL, AppDriver, drive
 from support.sync import Laptop, Office, Ports, content, images
 from textual.widgets import Digits
 
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.storage.sync.backup import verify_backup
 from fieldcam.storage.sync.state import read_trusted_offices
 from fieldcam.ui.tui.app import FieldcamApp
@@ -75,6 +76,12 @@ class Stick:
         assert images(offered.folder) >= images(laptop.path), "the stick lacks a photo"
         assert verify_backup(offered.folder).is_ok, "the stick lacks what was reported as sent"
         assert len(list(self._root.iterdir())) == 1, "the stick has two sync folders"
+
+    def exchange(self, computer: Laptop) -> syncing.SyncResult:
+        """Sync as the command does, which also fetches a trusted office's corrections."""
+        (folder,) = self._root.iterdir()
+        with open_read_only(computer.path) as store:
+            return syncing.sync_to_remote(store, str(folder), lambda *_: None, lambda _: False)
 
     def pull(self, laptop: Laptop) -> None:
         (offered,) = syncing.find_drives(laptop.path)
