@@ -100,7 +100,7 @@ def list_walk_commands(
     if state.due_tag is not None:
         effects["Skip"] = _ask_to_skip(walk, state.due_tag)
     elif route.unchecked:
-        effects["Next list"] = partial(run_action, "app.check")
+        effects["Next list"] = partial(run_action, "next_list")
     if state.tag_id is not None:
         effects["Count"] = _ask_for_count(view, walk, state.tag_id)
         if not listed.is_confirmed:

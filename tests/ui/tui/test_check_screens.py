@@ -270,7 +270,7 @@ def test_check_screen_leads_from_an_ambiguous_list_to_the_earlier_one(cluster: R
         screen = driven.app.screen
         assert isinstance(screen, CheckScreen)
         presenter = PagePresenter(screen)
-        for label in "Confirm 4 fruitlets", "Next list", "None of these is its fruit":
+        for label in "Confirm 4 fruitlets", "None of these is its fruit":
             (button,) = presenter.build_update().content.main_buttons
             assert button.label == label
             driven.app.call_later(presenter.handle_tap, Tap(button.token))

@@ -26,7 +26,7 @@ from fieldcam.ui.tui.screens import check_screen
 from fieldcam.ui.views.sketch import PhotoSketch
 
 pytestmark = pytest.mark.integration
-SAME, DIFFERENT = "equals_sign", "n"
+SAME, DIFFERENT = "y", "n"
 
 
 @pytest.fixture
@@ -75,7 +75,7 @@ def test_doubtful_pairs_come_first_and_only_their_answers_are_stored(cluster: Re
         for _ in range(8):
             headlines.append(driven.read("#headline"))
             with patch.object(check_screen, "REPEAT_S", 0):
-                await driven.press("y", "enter", SAME)
+                await driven.press("enter", SAME)
         assert headlines[:4] == ["? NUMBER 3", "? NUMBER 5", "○ NUMBER 1", "○ NUMBER 2"]
         assert headlines[-2:] == ["✓ CLOSE-UPS"] * 2
         assert list_matches(driven) == [(3, 3), (5, 5)]
@@ -136,7 +136,7 @@ def test_pair_cannot_be_accepted_without_color(cluster: Revisited) -> None:
 def test_doubt_about_a_caliper_visit_is_not_settled_by_an_older_photo(cluster: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(doubt(cluster, 1))
-        await driven.press("i", SAME)
+        await driven.press("i", SAME, "equals_sign")
         assert driven.read("#headline") == "? MATCH" and not driven.walk.asked
 
     between = cluster.made.visit(2), TAG

@@ -272,7 +272,7 @@ def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
         tag, _, fruitlet, *_ = map(str, listed.get_row_at(1))
         await driven.press("enter")
         assert f"Tag {tag} " in driven.text and driven.read("#headline") == f"? NUMBER {fruitlet}"
-        await driven.press("l")  # The list is confirmed.
+        await driven.press("n")  # The list is confirmed.
         apply(OpenVisit(grown.made.store, grown.made.visit(8)), driven.walk.asked.pop())
         await driven.send(grown.state)
         await driven.press("equals_sign")

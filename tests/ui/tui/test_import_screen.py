@@ -31,6 +31,7 @@ def test_clips_lead_to_the_route_and_the_advice(phone_season: PhoneSeason, tmp_p
         await grower.press("No cluster needs", "o")
         await grower.see("4/4")
         await grower.press("4/4", "c")
+        await grower.press("Who is the operator?", "escape")
         await grower.see("+0.1")
         await grower.press("+0.1", "g")
         await grower.see("RECOMMENDATION")
@@ -72,7 +73,7 @@ def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
     async def script(grower: Grower) -> None:
         await grower.press("season is over", "g")
         await grower.press("no bloom count", "o")
-        await grower.press("1 marked cluster to count", "e")
+        await grower.press("1 list to check at the tree", "e")
         await grower.see("Bloom clusters per tree")
         with open_store(data) as store:
             block = store.choose_season(BLOCK).block.id

@@ -19,8 +19,8 @@ def test_one_key_selects_skip_reason_or_note() -> None:
         await driven.press("2")
         await driven.press("k", "escape")
         await driven.press("k", "enter")
-        await driven.press("n", "1")
-        await driven.press("n", "space", "1", "enter")
+        await driven.press("l", "1")
+        await driven.press("l", "space", "1", "enter")
 
     assert drive(SMALL, script).walk.asked == [
         do(skip_cluster, 12, "Cluster not found"),

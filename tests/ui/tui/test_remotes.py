@@ -51,7 +51,7 @@ def test_question_is_heard_and_ends_with_a_button_or_the_next_tag(key: str | Non
     assert driven.sound.played == [Tune.QUESTION] and not driven.walk.asked
 
 
-def test_other_buttons_do_nothing_and_rare_commands_are_in_the_menu(tmp_path: Path) -> None:
+def test_other_buttons_do_nothing_and_the_menu_finds_the_next_tree(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
         screen = driven.app.screen

@@ -63,7 +63,7 @@ def test_review_leads_through_all_blocks_under_one_name(office: Path) -> None:
         await supervisor.press("Review the lists", "c")
         await supervisor.fill_in("Who is the operator?", "Bea")
         await confirm("None of these is its fruit")
-        await supervisor.see("North  May 25  Tree 1  Tag 11")
+        await supervisor.see("Tag 11")
         await confirm("Confirm 5 fruitlets")
         await supervisor.press("Tag 12", "u")
         await supervisor.see("Undone")

@@ -444,7 +444,7 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
             assert driven.title == "Walk"
         await driven.press("e", "o")
         assert driven.title == "Route"
-        await driven.press("escape", "n", "e")
+        await driven.press("escape", "l", "e")
         assert "Note on this visit" in driven.text
 
     drive(SMALL, script, setup=north)
@@ -538,7 +538,7 @@ def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock
 
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await driven.press("n")
+        await driven.press("l")
         clock.day = FIRST_DAY + timedelta(days=4)
         await driven.send(replace(AIM, question=DateChange(FIRST_DAY, clock.day)))
         await driven.press(*"any", "enter")

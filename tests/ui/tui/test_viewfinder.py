@@ -18,11 +18,11 @@ from support.viewfinder import pair_client, wait_until
 from support.walks.revisited import TAG, TURNED, revisited
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.season.commands.captures import retake
+from fieldcam.season.commands.captures import retake, write_note
 from fieldcam.season.commands.checks import confirm_list, remove
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
-from fieldcam.season.commands.navigation import skip_cluster
+from fieldcam.season.commands.navigation import go_to_next_tree, skip_cluster
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
 from fieldcam.season.commands.undo import redo, undo_last
 from fieldcam.season.commands.visit import OpenVisit
@@ -46,6 +46,8 @@ TAPS = {
     ("More", "Redo"): do(redo, 12),
     ("More", "Count", "Back", "More", "Count", "4"): do(enter_count, 12, AIM.day, 4),
     ("More", "Skip", "Wasps"): do(skip_cluster, 12, "Wasps"),
+    ("More", "Note", "Insect damage"): do(write_note, "Insect damage"),
+    ("Next tree",): do(go_to_next_tree),
     ("row 2", "Remove"): do(remove, 2),
 }
 
@@ -60,14 +62,14 @@ def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
 
     walk = drive(SMALL, script).walk
     assert by_number(walk.asked) == list(TAPS.values())
-    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 2
+    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 4
 
 
 def test_skip_at_a_finished_cluster_names_and_skips_the_next_one() -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
         await driven.send(replace(AIM, tag_id=11, next_tag=12))
-        await phone.tap("More", "Skip")
+        await phone.tap("Skip")
         assert "tag 12" in phone.content.sentence
         await phone.tap("Skip")
         await driven.press("k")

@@ -99,7 +99,7 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press(
-            "x", "down", "down", "x", "x", "down", "x", "up", "x", "up", "escape", "x"
+            "n", "down", "down", "n", "n", "down", "n", "up", "n", "up", "escape", "n"
         )
 
     asked = drive(SMALL, script).walk.asked
@@ -113,7 +113,7 @@ def test_bounced_keys_add_one_hidden_fruitlet(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        await driven.press("h", "h", "y", "y")
+        await driven.press("n", "n", "y", "y")
         assert [request.arguments[0] for request in driven.walk.asked] == [add_hidden]
 
     drive(SMALL, script)
@@ -136,7 +136,7 @@ def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
-        await driven.press("n", *"a", "space", *"leaf", "enter")
+        await driven.press("l", *"a", "space", *"leaf", "enter")
         await driven.press("t", *"2x1", "enter")
         await driven.press("t", "5", "escape")
         assert not driven.app.screen.query(Input)
@@ -147,7 +147,7 @@ def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
 def test_corrections_need_a_photo() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await driven.press("t", "enter", "r", "h", "c", "x", "z", "y")
+        await driven.press("t", "enter", "r", "n", "c", "z", "y")
         assert driven.title == "Walk"
 
     assert not drive(SMALL, script).walk.asked
@@ -159,9 +159,9 @@ def test_confirmation_ignores_keys_meant_for_walk() -> None:
     question = ApprovalRequested("Keep it anyway?", lambda: insisted.append("yes"))
 
     async def script(driven: AppDriver) -> None:
-        for answer in ("Y", "n", "escape"):
+        for answer in ("Y", "n", "u", "escape"):
             await driven.send(AIM, question)
-            for key in ("u", "f", "r", "backspace"):
+            for key in ("k", "x", "r", "backspace"):
                 await driven.press(key)
                 assert "Keep it anyway?" in driven.text
             await driven.press(answer)
@@ -379,7 +379,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
                 apply(view, driven.walk.asked.pop(0), is_approved=True)
 
     async def script(driven: AppDriver) -> None:
-        steps = ["view", "view", "click", "c y", "c h y", "c down x", "c l", "r", "u", "u"] * 2
+        steps = ["view", "view", "click", "c y", "c n y", "c down n", "c n", "r", "u", "u"] * 2
         for each in ("view", *rng.sample(steps, len(steps))):
             await take_step(driven, each)
             await driven.send(state := view.build_state())

@@ -62,11 +62,11 @@ class WalkScreen(RoutePage, CheckingPage):
         Binding("r,backspace", "retake", "Retake", tooltip="Discard the last loop"),
         Binding("c", "check", "Check", tooltip="Check the list"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last step"),
-        Binding("tab", "app.check", "Next", show=False, priority=True),
+        Binding("tab", "next_list", "Next", show=False, priority=True),
         Binding("number_sign", "count", "Count", show=False),  # The band names these two keys.
-        Binding("k", "skip", "Skip", tooltip="Skip the cluster that is due"),
-        Binding("x,ctrl+t", "next_tree", "Next tree", tooltip="Go to the next tree"),
-        Binding("l", "note", "Note", tooltip="Log a note on the photo"),
+        Binding("k", "skip", "Skip", show=False, tooltip="Skip the cluster that is due"),
+        Binding("x,ctrl+t", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
+        Binding("l", "note", "Note", show=False, tooltip="Log a note on the photo"),
         Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
         MENU_BINDING,
         bind_to_menu("Count", "count", "Type a count by eye"),
@@ -299,7 +299,7 @@ class WalkScreen(RoutePage, CheckingPage):
             scan_panel.display = check is None
         if check is None:
             scan_panel.show(view, self.cutoff_mm_per_day)
-        offered = check is None, view.can_check, state.shown is None, self.check.is_busy
+        offered = check is None, view.can_check, state.shown is None
         if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
             self._offered = offered
             self.refresh_bindings()
@@ -332,6 +332,11 @@ class WalkScreen(RoutePage, CheckingPage):
     def action_shoot(self) -> None:
         """Take a photo."""
         self.walk.shoot()
+
+    async def action_next_list(self) -> None:
+        """Open the lists to check, but only at the end, because some remotes send this key."""
+        if self.state is not None and self.state.due_tag is None and self.state.route.unchecked:
+            await self.run_action("app.check")
 
     def action_automatic(self) -> None:
         """Turn automatic capture on or off, and remember that."""

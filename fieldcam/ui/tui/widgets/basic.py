@@ -305,10 +305,7 @@ class KeyFooter(PlainText):
                 meta = {"key": binding.key, "tooltip": binding.tooltip}
                 labels[binding.action] = label.stylize(Style.from_meta(meta))
         gap = "  " if self.app.size.width >= WIDE_COLUMNS else " "
-        shown = list(labels.values())
-        while Content(gap).join(shown).cell_length >= self.app.size.width and len(shown) > 1:
-            del shown[-2]  # The last is Help, which lists them all.
-        self.update(Content(gap).join(shown))
+        self.update(Content(gap).join(labels.values()))
 
     def on_mouse_down(self, event: MouseDown) -> None:
         """Press the key under the pointer."""
