@@ -8,13 +8,13 @@ from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.questions import Growth, Question
 from fieldcam.season.commands.route_text import format_labels, format_unfinished
 from fieldcam.season.commands.state import Stage, WalkState
+from fieldcam.season.queries.scan_phase import ScanPhase, find_scan_phase
 from fieldcam.types import Answer, Presence, Status, WalkRoute, cluster_name
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 from fieldcam.ui.views.band import KEYS, Band, ControlNames, Tone, Tune
 from fieldcam.ui.views.check_text import CHECK_HINT, format_reason, format_tally, name_unsettled
-from fieldcam.ui.views.scan_phase import ScanPhase, find_scan_phase
 
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
 SKIP_REMEDY = "photograph it instead."

@@ -10,9 +10,9 @@ from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.formats.spreadsheets.routes import read_route
+from fieldcam.season.commands import answers
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.store import Store
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.workflows.walk.setup import WalkSetup
 
 NFC, NFD = "S\u00fcdhang 2", "Su\u0308dhang 2"

@@ -10,13 +10,13 @@ import pytest
 from fieldcam.camera.rig.settings import settings_paths
 from fieldcam.camera.usb3vision.devices import get_cache_folder
 from fieldcam.errors import ExitCode, InputError, StorageError
+from fieldcam.season.commands import answers
 from fieldcam.storage.store.folder import find_data_path, open_data_folder, resolve_data_path
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 from fieldcam.ui.cli.checks import Health
 from fieldcam.ui.cli.doctor import check_data_folder
 from fieldcam.ui.cli.main import main
-from fieldcam.ui.tui.dialogs import answers
 
 Capture = pytest.CaptureFixture[str]
 NO_FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME")

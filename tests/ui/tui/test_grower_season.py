@@ -18,6 +18,7 @@ from support.screens import SMALL, settled, text_of
 from fieldcam._util import system
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.blank_sheet import HEADER_ROW
+from fieldcam.season.commands.answers import parse_day, parse_path
 from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.season.queries.progress import BlockProgress, load_stored_progress
 from fieldcam.season.queries.spreadsheets import load_spreadsheets
@@ -25,7 +26,6 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.storage.sync.status import Unsynced
 from fieldcam.types import DataKind, Setting
 from fieldcam.ui.tui.app import FieldcamApp
-from fieldcam.ui.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen
 from fieldcam.ui.tui.text.start import Step, choose_step, find_due
 from fieldcam.workflows.walk.setup import WalkSetup

@@ -14,13 +14,13 @@ from support.walks.stored import FIRST_DAY, small_store
 from textual.widgets import Input, OptionList
 
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.season.commands import answers
 from fieldcam.season.commands.captures import write_note
 from fieldcam.season.commands.questions import DateChange
 from fieldcam.storage.journal.events import BlockDescribed
 from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.storage.store.store import Store
 from fieldcam.types import Setting
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import YesNoDialog
 from fieldcam.ui.tui.screens.setup_screen import SetUpScreen
 from fieldcam.ui.tui.screens.walk_screen import WalkScreen

@@ -11,7 +11,7 @@ from textual.containers import Horizontal
 from textual.widgets import DirectoryTree, Input
 
 from fieldcam.errors import InputError
-from fieldcam.ui.tui.dialogs.answers import parse_path
+from fieldcam.season.commands.answers import parse_path
 from fieldcam.ui.tui.dialogs.basic import MAX_NOTE_CHARS, PromptDialog
 from fieldcam.ui.tui.widgets.basic import BigButton, PlainText
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from textual.app import App
 
 from fieldcam.errors import InputError
+from fieldcam.season.commands import answers
 from fieldcam.season.commands.blocks import (
     check_tag_size_change,
     find_measured_tag_size_mm,
@@ -18,7 +19,6 @@ from fieldcam.season.commands.blocks import (
 from fieldcam.types import Setting
 from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.videos import TAG_SIZE_REASON
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FolderDialog
 from fieldcam.workflows.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files

@@ -12,6 +12,7 @@ from textual.binding import Binding, BindingType
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
+from fieldcam.season.commands import answers
 from fieldcam.season.commands.captures import confirm_date
 from fieldcam.season.commands.foreign_tags import ForeignTag
 from fieldcam.season.commands.navigation import claim_tag, ignore_tag
@@ -20,7 +21,6 @@ from fieldcam.season.commands.route_text import format_labels
 from fieldcam.season.commands.state import WalkState
 from fieldcam.storage.journal.entries import Entry
 from fieldcam.storage.journal.season import Block, Capture
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, FormDialog
 from fieldcam.ui.tui.dialogs.walk import CORRECTION_HINT, DATE_FIELD, WalkQuestion
 from fieldcam.ui.views.notices import Notice

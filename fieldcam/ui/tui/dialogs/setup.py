@@ -11,11 +11,11 @@ from fieldcam._util.text import fold_name
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.formats.spreadsheets.routes import read_route
+from fieldcam.season.commands import answers
 from fieldcam.season.commands.errors import SetupApprovalError
 from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.plausibility import format_setting_warning
 from fieldcam.types.trunks import check_load, parse_girth_mm
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FileDialog
 from fieldcam.ui.tui.dialogs.trees import TreeTable

@@ -24,11 +24,11 @@ from fieldcam.formats.spreadsheets.blank_sheet import build_blank_workbook
 from fieldcam.formats.spreadsheets.ledger import IGNORE, LATERAL
 from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.report.growth_text import reading_lines, unread_lines
+from fieldcam.season.commands import answers
 from fieldcam.season.queries.progress import BlockProgress
 from fieldcam.season.queries.spreadsheets import Spreadsheet, is_provisional, read_spreadsheet
 from fieldcam.types.blocks import NO_SPRAY
 from fieldcam.types.plausibility import format_setting_warning
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.dialogs.file_picker import FileDialog
 from fieldcam.ui.tui.dialogs.setup import BLOOM, TABLE_SUFFIXES, TARGET

@@ -6,11 +6,11 @@ from functools import partial
 
 from textual.app import App
 
+from fieldcam.season.commands import answers
 from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.state import Stage, WalkState
 from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.types import EntryId
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog, YesNoDialog
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.walk_text import format_count_question

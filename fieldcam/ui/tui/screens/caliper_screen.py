@@ -11,7 +11,7 @@ from textual.widgets import Digits
 
 from fieldcam._util.text import format_day
 from fieldcam.errors import InputError
-from fieldcam.season.commands import calipers, navigation
+from fieldcam.season.commands import answers, calipers, navigation
 from fieldcam.season.commands.caliper_sheet import CaliperRow, CaliperSheet
 from fieldcam.season.commands.state import DisplayedCapture, WalkState
 from fieldcam.season.queries.history import load_sheet_and_photo
@@ -19,7 +19,6 @@ from fieldcam.types import HIGHEST_TAG_ID, Answer
 from fieldcam.types.results import find_tapped
 from fieldcam.ui.terminal.keys import FRUITLET_BINDINGS
 from fieldcam.ui.terminal.readings import TERMINATORS, parse_reading
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog
 from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.text.calipers import HEADINGS, build_caliper_band, format_sheet_row

@@ -17,10 +17,10 @@ from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_day, format_time_left
+from fieldcam.season.commands import answers
 from fieldcam.season.queries.best_views import VisitComparison
 from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE
-from fieldcam.ui.tui.dialogs import answers
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.tasks import Chosen, Task
