@@ -931,7 +931,7 @@ class WalkingCrew(Crew):
         self.request(SKIP)
         if before.route.get_state(tag_id).is_known:
             self._check(tag_id)
-        self.command(undo.undo_last)
+        self.command(undo.undo_move_or_edit, self.walk.state.tag_id)
         assert self.walk.state.route == before.route, "5: Undo left another route"
 
     def _use_calipers(self, tag_id: int) -> None:

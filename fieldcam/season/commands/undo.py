@@ -61,6 +61,20 @@ def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
 
 
+def undo_move_or_edit(visit: OpenVisit, tag_id: int | None) -> CommandOutcome:
+    """Undo the latest step if it moved the walk on, or else the latest command about one cluster.
+
+    This is for a touch screen, on which stray touches must not reach back to other clusters.
+    """
+    steps = _list_steps(visit)
+    has_moved_on = steps and isinstance(steps[-1].command, events.Skipped | events.Moved)
+    if has_moved_on and _find_last_photo(visit, steps) is None:
+        return undo_last(visit)
+    if tag_id is None:
+        raise CommandRefusedError("There is nothing to undo.")
+    return undo_in_cluster(visit, tag_id)
+
+
 def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
     """Take back the latest undo, unless a command or a photo has come since.
 

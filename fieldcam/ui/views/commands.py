@@ -6,7 +6,7 @@ from functools import partial
 
 from fieldcam.season.commands import captures, counts, navigation
 from fieldcam.season.commands.subject import run_if_current
-from fieldcam.season.commands.undo import redo, undo_last
+from fieldcam.season.commands.undo import redo, undo_move_or_edit
 from fieldcam.types.fruitlet_lists import FruitletList, ScanOutcome
 from fieldcam.ui.views import walk_text as text
 from fieldcam.ui.views.band import Band
@@ -82,12 +82,15 @@ def list_walk_commands(
     state = view.state
     route = state.route
     listed = state.fruitlets
-    send = partial(walk.do, run_if_current, view.subject)
-    notes = {note: partial(send, captures.write_note, note) for note in NOTES}
+    notes = {
+        note: partial(walk.do, run_if_current, view.subject, captures.write_note, note)
+        for note in NOTES
+    }
+    pause = "Resume" if view.is_paused else "Pause"
     effects: dict[str, Run | Prompt] = {
         "Photo": walk.shoot,
-        "Resume" if view.is_paused else "Pause": partial(run_action, "app.pause"),
-        "Undo": partial(send, undo_last),
+        pause: partial(run_action, "app.pause"),
+        "Undo": partial(walk.do, undo_move_or_edit, state.tag_id),
         "Note": Prompt(text.build_question_band("Which note?"), notes),
         "Next tree": partial(walk.do, navigation.go_to_next_tree),
     }
@@ -110,18 +113,20 @@ def list_walk_commands(
 
     def take(*labels: str) -> tuple[Command, ...]:
         return tuple(
-            Command(label, effects.pop(label), about.get(label, view.subject))
+            Command(label, effects.pop(label, None), about.get(label, view.subject))
             for label in labels
-            if label in effects
         )
 
     tree = [] if route.planned or state.has_other_visit else ["Next tree"]
     count = ["Count"] if listed.is_confirmed and state.tag_id in route.uncounted else []
     undo = ["Undo"] if _is_undo_frequent(listed) else []
-    main = () if is_checking else take("Answer") or take("Check") or take("Photo")
-    main += () if is_checking else take("Resume") or take("Next list", "Skip")
-    frequent = take("Answer", "Resume", "Retake", *undo, *count, *tree, "Next list", "Skip", "Note")
-    return Commands(main, frequent, take(*effects))
+    go_on = "Next list" if "Next list" in effects else "Skip"
+    if not is_checking:
+        first = "Check" if view.can_check else "Photo"
+        main = take(first, pause) if state.question is None else take("Answer")
+        return Commands(main, take("Retake", *undo, *tree, go_on, "Note"), take(*effects))
+    frequent = "Answer", "Resume", "Retake", *undo, *count, *tree, go_on, "Note"
+    return Commands((), take(*(label for label in frequent if label in effects)), take(*effects))
 
 
 def list_review_commands(view: ReviewView, walk: Walk, next_list: Run, take_back: Run) -> Commands:

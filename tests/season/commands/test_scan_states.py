@@ -18,7 +18,7 @@ from fieldcam.season.commands.calipers import enter_caliper
 from fieldcam.season.commands.captures import retake
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, plan_shot, skip_cluster
-from fieldcam.season.commands.undo import undo_last
+from fieldcam.season.commands.undo import undo_last, undo_move_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, ScanState
@@ -74,7 +74,7 @@ def test_skip_after_a_finished_scan_is_of_the_next_cluster(made: StoredWalk) -> 
     apply(visit, do(skip_cluster, visit.build_state().due_tag))
     assert get_state(visit) is ScanState.MEASURED
     assert (visit.now.route.get_state(12), visit.now.tag_id) == (ScanState.SKIPPED, 21)
-    apply(visit, do(undo_last))
+    apply(visit, do(undo_move_or_edit, visit.now.tag_id))
     assert (visit.now.route, visit.now.tag_id) == (before, 12)
 
 

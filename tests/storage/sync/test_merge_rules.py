@@ -39,7 +39,7 @@ from fieldcam.season.commands.checks import (
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.season.commands.teamwork import resolve_conflict
-from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last
+from fieldcam.season.commands.undo import redo, undo_in_cluster, undo_last, undo_move_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.season.queries.forecast import load_clusters
 from fieldcam.storage.store.store import Store
@@ -134,6 +134,7 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "go_to_next_tree": lambda n: [do(go_to_next_tree)],
     "undo_last": lambda n: [do(undo_last)],
     "undo_in_cluster": lambda n: [do(undo_in_cluster, 11)],
+    "undo_move_or_edit": lambda n: [do(skip_cluster, 22), do(undo_move_or_edit, 11)],
 }
 OTHER_ACTIONS: dict[str, Callable[[Crew, int], object]] = {
     "shoot": take_photo,

@@ -24,7 +24,7 @@ from fieldcam.season.commands.counts import enter_count
 from fieldcam.season.commands.errors import CommandRefusedError
 from fieldcam.season.commands.navigation import go_to_next_tree, skip_cluster
 from fieldcam.season.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.season.commands.undo import redo, undo_last
+from fieldcam.season.commands.undo import redo, undo_move_or_edit
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
@@ -42,7 +42,7 @@ pytestmark = pytest.mark.integration
 TAPS = {
     ("More", "Photo"): SHOOT,
     ("Retake",): do(retake),
-    ("Undo",): do(undo_last),
+    ("Undo",): do(undo_move_or_edit, 12),
     ("More", "Redo"): do(redo, 12),
     ("More", "Count", "Back", "More", "Count", "4"): do(enter_count, 12, AIM.day, 4),
     ("More", "Skip", "Wasps"): do(skip_cluster, 12, "Wasps"),
@@ -62,7 +62,7 @@ def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
 
     walk = drive(SMALL, script).walk
     assert by_number(walk.asked) == list(TAPS.values())
-    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 4
+    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 3
 
 
 def test_skip_at_a_finished_cluster_names_and_skips_the_next_one() -> None:
@@ -81,7 +81,7 @@ def test_skip_at_a_finished_cluster_names_and_skips_the_next_one() -> None:
         await phone.tap("Undo")
 
     skip = do(skip_cluster, 12, "")
-    assert drive(SMALL, script).walk.asked == [skip, skip, do(undo_last)]
+    assert drive(SMALL, script).walk.asked == [skip, skip, do(undo_move_or_edit, None)]
 
 
 def test_late_taps_do_nothing_at_the_next_cluster(tmp_path: Path) -> None:
@@ -234,10 +234,11 @@ def test_discarded_photo_is_not_offered_and_a_prompt_hides_no_error(tmp_path: Pa
     drive(SMALL, script)
 
 
-def test_more_is_off_without_a_command() -> None:
+def test_button_without_a_command_is_off_and_keeps_its_place() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(replace(AIM, tag_id=None, next_tag=None))
-        assert Phone(driven).tokens["More"] == ""
+        await driven.send(replace(AIM, tag_id=None, next_tag=None, has_other_visit=True))
+        phone = Phone(driven)
+        assert phone.tokens["Retake"] == phone.tokens["Skip"] == "" and phone.tokens["Note"]
 
     drive(SMALL, script)
 
