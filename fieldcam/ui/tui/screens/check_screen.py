@@ -369,7 +369,8 @@ class CheckScreen(CheckingPage):
         if before and now and (before.tag_id, before.day) == requested and before != now:
             self._confirmed = None
             is_confirmed = now.listed.is_confirmed and not before.listed.is_confirmed
-            if is_confirmed and self._is_queue and self._go_on():
+            if is_confirmed and self._is_queue and self.lists_left:
+                self._go_on()
                 self._confirmed = now.tag_id, now.day
                 return
         if opened.shown is not None:
@@ -453,14 +454,13 @@ class CheckScreen(CheckingPage):
         self.show_notice(Notice(""))
         self._go_on()
 
-    def _go_on(self) -> bool:
-        """Go to the next list, or else to a review's next block. Return whether there was one."""
+    def _go_on(self) -> None:
+        """Go to the next list, or else to a review's next block."""
         self._passed.add(self.scan)
         if self.review and self._passed.issuperset(self.remaining):
             self.post_message(Chosen.review_first(self.review))
         elif self.remaining:
             self._go_to(*self.remaining[0])
-        return self.lists_left > 0
 
     def action_visit(self, by: int) -> None:
         """Show the cluster's previous or next visit, if it has one."""
