@@ -63,7 +63,7 @@ SAVED = SavedCapture("capture", Path("l"), Path("r"), Exposure(PixelFormat.RGB8,
 def test_top_bar_names_only_what_is_unusual() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(in_folder(AIM, kind=DataKind.FIELD))
-        assert driven.read("TopBar") == "North May 23 Tree 1 Tag 12 2 of 4 14:32"
+        assert driven.read("TopBar") == "North May 23 Tree 1 Tag 12 2 left 14:32"
         await driven.send(replace(AIM, free_bytes=999_400_000, failed=1))
         assert all(each in driven.read("TopBar") for each in ("DEMO", "999 MB free", "1 failed"))
 
