@@ -141,7 +141,7 @@ def _format_inputs(summary: ForecastSummary) -> str:
         " ".join(filter(None, (format_day(spray.sprayed_on), spray.product, spray.rate)))
         for spray in summary.sprays
     ]
-    no_spray = "not given" if summary.report.recommendation.evidence.sprays is None else "none"
+    no_spray = "none" if summary.are_sprays_known else "not given"
     return f"Bloom count: {bloom}. Target: {target}. Sprays: {', '.join(sprays) or no_spray}."
 
 

@@ -256,6 +256,8 @@ class ForecastSummary:
     """The same in words."""
 
     sprays: tuple[SprayRecord, ...]
+    are_sprays_known: bool
+    """Whether the user has named the sprays, or said that there was none."""
     last_spray: SprayRecord | None
     """The last spray on or before the later visit."""
     days_since_spray: int | None
@@ -328,6 +330,7 @@ def summarize_forecast(
         table=table,
         reading_lines=() if table is None else tuple(growth_text.reading_lines(table)),
         sprays=evidence.sprays or (),
+        are_sprays_known=evidence.sprays is not None,
         last_spray=report.last_spray,
         days_since_spray=report.days_since_spray,
         trend=tuple(map(_summarize_prediction, report.trend)),
