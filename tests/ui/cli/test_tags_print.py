@@ -107,7 +107,7 @@ def test_command_reports_the_written_file(
         "tag_size_mm": TAG_SIZE_MM,
         "paper": "letter",
         "pages": 2,
-        "tags_per_page": 20,
+        "tags_per_page": 16,
     }
     assert len(PdfDocument(out.read_bytes())) == 2
     assert main(["tags-print", str(out)]) == ExitCode.OK
