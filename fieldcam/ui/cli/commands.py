@@ -18,7 +18,6 @@ COMMANDS = {
             "forecast:print_forecast",
             "Predict fruit set and recommend whether to thin again.",
         ),
-        "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
         "import": (
             "imports:import_captures",
             "Analyze and store the videos of a walk, a folder of photos, or a caliper table.",
@@ -26,11 +25,7 @@ COMMANDS = {
         "demo": ("demo:play_demo", "Play a recorded walk, a retake and a sync."),
         "sync": ("sync:sync", "Copy photos to a remote, and fetch the office's corrections."),
         "office": ("office:app", "Collect the data that several laptops sync."),
-        "review": ("launcher:review", "Check the lists that most need a look, in all blocks."),
-        "backup": (
-            "maintenance:backup",
-            "Copy all photos and records to a folder, and verify every file.",
-        ),
+        "review": ("app:review", "Check the lists that most need a look, in all blocks."),
         "export": ("export:app", "Export stored data for other programs."),
         "doctor": ("doctor:doctor", "Check that this machine is ready for a walk."),
     },
@@ -48,6 +43,7 @@ COMMANDS = {
     },
     "Analysis": {
         "size": ("size:size", "Measure the fruitlets in one stereo pair."),
+        "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
         "evaluate": (
             "evaluate:evaluate",
             "Compare the camera's forecast, counts and sizes with calipers.",
@@ -59,6 +55,10 @@ COMMANDS = {
     },
     "Data": {
         "block": ("blocks:app", "List, rename, merge and split blocks."),
+        "backup": (
+            "maintenance:backup",
+            "Copy all photos and records to a folder, and verify every file.",
+        ),
         "upgrade": (
             "maintenance:upgrade",
             "Copy a data folder of fieldcam 0.4.0 into a new one.",
@@ -158,7 +158,7 @@ def build_app(show_all: bool = False, described: Container[str] = ()) -> App:
             command = parse_command(commands, tokens, data=data, viewfinder=viewfinder)
             command()
         else:
-            from fieldcam.ui.cli.launcher import open_app
+            from fieldcam.ui.cli.app import open_app
 
             open_app(data, viewfinder)
 

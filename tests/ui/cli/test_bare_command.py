@@ -27,7 +27,8 @@ from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.storage.store.folder import DATABASE_NAME, LOG_NAME
 from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.types import DataKind
-from fieldcam.ui.cli import console, launcher, main
+from fieldcam.ui.cli import app as app_command
+from fieldcam.ui.cli import console, main
 from fieldcam.ui.tui.app import FieldcamApp
 from fieldcam.ui.tui.dialogs.startup import MissingImagesPrompt, RecoverPrompt
 from fieldcam.ui.tui.start_options import StartWalk
@@ -41,8 +42,8 @@ def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Pretend that there is a terminal, and skip hashing the networks."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "home"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
-    monkeypatch.setattr(launcher, "is_terminal", lambda: True)
-    monkeypatch.setattr(launcher, "load_verified_models", lambda data: None)
+    monkeypatch.setattr(app_command, "is_terminal", lambda: True)
+    monkeypatch.setattr(app_command, "load_verified_models", lambda data: None)
     monkeypatch.setattr("fieldcam.ui.tui.launch.ask_to_recover", lambda error: False)
 
 
@@ -94,7 +95,7 @@ def use_start_screen(monkeypatch: pytest.MonkeyPatch, *keys: str) -> list[list[s
 def test_no_terminal_gives_one_line_usage_error(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(launcher, "is_terminal", lambda: False)
+    monkeypatch.setattr(app_command, "is_terminal", lambda: False)
     assert main([]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
     assert out == "" and err.startswith("fieldcam: The app needs an interactive terminal")
@@ -243,7 +244,7 @@ def test_app_opens_with_warnings_about_folder(
     def wrong(data: Path) -> None:
         raise StorageFullError("The networks are not whole.")
 
-    monkeypatch.setattr(launcher, "load_verified_models", wrong)
+    monkeypatch.setattr(app_command, "load_verified_models", wrong)
     with open_store(data, DataKind.FIELD):
         assert main(["--data", str(data)]) == ExitCode.OK
     first, missing, in_use = opened[0]

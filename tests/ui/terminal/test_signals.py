@@ -33,7 +33,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 def test_signal_during_capture(
     tmp_path: Path, number: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.ui.cli.launcher.open_app", lambda data, *rest: walk_in(data))
+    monkeypatch.setattr("fieldcam.ui.cli.app.open_app", lambda data, *rest: walk_in(data))
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("Aim at tag")
         terminal.press(" ")
@@ -63,7 +63,7 @@ def test_screen_crash_is_logged(
             defect()
 
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.ui.cli.launcher.open_app", lambda data, *rest: walk_in(data))
+    monkeypatch.setattr("fieldcam.ui.cli.app.open_app", lambda data, *rest: walk_in(data))
     monkeypatch.setattr(WalkScreen, "action_undo", undo)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("Aim at tag")
@@ -111,7 +111,7 @@ def test_closing_the_terminal_exits_the_app(
             exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
         exit(main(["--data", str(tmp_path)]))
 
-    monkeypatch.setattr("fieldcam.ui.cli.launcher.open_app", lambda data, *rest: walk_in(data))
+    monkeypatch.setattr("fieldcam.ui.cli.app.open_app", lambda data, *rest: walk_in(data))
     terminal = Terminal(run)
     terminal.wait_for("Aim at tag")
     pid = terminal.pid
