@@ -287,7 +287,7 @@ def _find_chore(state: WalkState, names: ControlNames) -> str:
     listed = state.fruitlets
     is_count_due = state.tag_id in state.route.uncounted
     if listed.is_confirmed:
-        return f"Count its fruitlets, and press {names.count}." if is_count_due else ""
+        return f"Confirmed. Count them, and press {names.count}." if is_count_due else ""
     result = state.shown.result if state.shown else None
     if result is not None and result.verdict.status is Status.CONFIRM:
         return " ".join([*(reason.text for reason in result.verdict.reasons[:1]), CHECK_HINT])

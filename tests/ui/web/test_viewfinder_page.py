@@ -387,7 +387,7 @@ def test_page_reconnects_after_the_app_restarts(walk: WalkHarness) -> None:
             await page.get_by_text("No connection").wait_for()
             async with run_app(walk):
                 await tap(page, "Confirm 5 fruitlets")
-                await wait_for_band(page, "DONE")
+                await wait_for_band(page, "Confirmed")
 
     asyncio.run(use())
     assert walk.now.load_list(TAG).is_confirmed
@@ -460,7 +460,7 @@ def test_new_button_waits_and_silence_covers_the_page(walk: WalkHarness) -> None
                 await page.get_by_role("button", name="Correct").click(force=True)
                 await page.clock.run_for(20)
                 await page.get_by_role("button", name="Confirm 5 fruitlets").click(force=True)
-                await wait_for_band(page, "DONE")
+                await wait_for_band(page, "Confirmed")
                 assert sum("tap" in str(message) for message in sent) == 1
                 with patch.object(ViewfinderServer, "publish") as publish:
                     await wait_until(lambda: publish.call_count > 10)
