@@ -72,7 +72,7 @@ def test_name_that_is_typed_ahead_of_the_menu_runs_its_command() -> None:
 def test_reopened_prompt_is_empty() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await burst(driven, "nab\rnc\rk1k1k\r")
+        await burst(driven, "lab\rlc\rk1k1k\r")
 
     skips = (do(skip_cluster, 12, why) for why in ("Tag is missing", "Tag is missing", ""))
     assert drive(SMALL, script, create=ShortcutApp).walk.asked == [
