@@ -1,10 +1,13 @@
 """Blocks, visits and routes, with the decisions and settings recorded for them."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import date
 from enum import StrEnum
 from statistics import median
+
+from fieldcam._util.text import fold_name
 
 EntryId = str
 """The ID of a journal entry, and of the block, visit or capture that the entry creates."""
@@ -75,6 +78,17 @@ class Tree:
     replicate: str = ""
     settings: Mapping[Setting, float] = field(default_factory=dict)
     """Its own bloom count and trunk girth."""
+    plot: str = ""
+    """The trees of one plot were sprayed together, so they count as one in a comparison."""
+    row: str = field(default="", compare=False)
+    """Its orchard row or else its plot, which tells it from another table's tree of that name."""
+
+
+def fold_replicate(name: str) -> str:
+    """Return a key for comparing replicates, which is the same for 3, R3 and Rep 03."""
+    folded = fold_name(name)
+    number = re.fullmatch(r"(?:r|rep|replicate|replication|blk|block)?[ ._#-]*0*(\d+)", folded)
+    return number[1] if number else folded
 
 
 @dataclass(frozen=True, slots=True)

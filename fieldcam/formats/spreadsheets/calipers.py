@@ -99,6 +99,7 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos, relabel_typo
 from fieldcam.types import BlockRecord, Group, Setting
+from fieldcam.types.stored_lists import compute_digest
 
 _REMARK_IN_LABEL = re.compile(r"[(*?=]")
 _FIELD_BOOK_FIELD = re.compile(
@@ -128,6 +129,9 @@ class CaliperTable:
     """The size cells of a file."""
     variety: str = ""
     """The variety or block that the file names for these rows, if it does."""
+    treatment: str = ""
+    checksum: str = ""
+    """A digest of the file's bytes and of which rows these are, which no decoding changes."""
 
     @property
     def record(self) -> BlockRecord:
@@ -221,7 +225,11 @@ def read_groups(
         rows = [_drop_rows(table, partial(is_stray_row, table)) for table in selected]
         try:
             table = _read_group(name, named, rows, own, dates, given, assumptions, by_tag, notes)
-            read[named] = replace(table, variety=group.block)
+            where = [(k.sheet.title, k.rows[0].number) for k in rows if k.rows]
+            checksum = compute_digest(rows[0].sheet.checksum, where, dates)
+            read[named] = replace(
+                table, variety=group.block, treatment=group.treatment, checksum=checksum
+            )
         except InputError as error:
             read[named] = error
     errors = [error for error in read.values() if isinstance(error, InputError)]

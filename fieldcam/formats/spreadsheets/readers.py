@@ -3,6 +3,8 @@
 import csv
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from hashlib import sha256
 from io import BytesIO
 from itertools import islice
 from pathlib import Path
@@ -106,7 +108,12 @@ def read_sheets(path: Path) -> list[Sheet]:
         InputError: If the file is unreadable, too large or in another format.
     """
     data = read_untrusted(path, TABLE)
-    name = escape_surrogates(path.name)
+    checksum = sha256(data).hexdigest()
+    sheets = _parse_sheets(escape_surrogates(path.name), data)
+    return [replace(sheet, checksum=checksum) for sheet in sheets]
+
+
+def _parse_sheets(name: str, data: bytes) -> list[Sheet]:
     if data.startswith(_ZIP):
         return _read_zipped(name, data)
     if data.startswith(_OLD_OFFICE):

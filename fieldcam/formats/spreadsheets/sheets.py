@@ -70,6 +70,8 @@ class Sheet:
     """The other texts that it shows, as in text boxes and page headers."""
     day: str = ""
     """The date of the whole sheet, if it is one visit."""
+    checksum: str = field(default="", compare=False)
+    """The SHA-256 of its file."""
 
     @property
     def name(self) -> str:

@@ -78,7 +78,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
     is_trial = any(tree.treatment or tree.replicate for tree in route.trees.values())
     described: list[events.Event] = []
     for label, tree in route.trees.items():
-        described += describe_tree(block, label, tree, is_trial)
+        described += _describe_tree(block, label, tree, is_trial)
     store.append(
         events.RoutePlanned(block, tuple(label_of_tag)),
         *(events.TreeListed(block, label) for label in new_trees),
@@ -106,11 +106,13 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
     return " ".join(summary)
 
 
-def describe_tree(block: EntryId, label: str, tree: Tree, is_trial: bool) -> Iterator[events.Event]:
+def _describe_tree(
+    block: EntryId, label: str, tree: Tree, is_trial: bool
+) -> Iterator[events.Event]:
     """Yield the events that state a tree's settings, and in a trial its treatment and replicate."""
     if is_trial:
         name = "" if tree.name == label else tree.name
-        yield events.TreeTreated(block, label, tree.treatment, tree.replicate, name)
+        yield events.TreeTreated(block, label, tree.treatment, tree.replicate, name, tree.plot)
     for setting, value in tree.settings.items():
         yield events.SettingChanged(block, setting, value, label)
 

@@ -23,7 +23,7 @@ def restore_table(season: Season, record: BlockRecord, tags: Set[int]) -> BlockR
         return record
     from fieldcam.formats.spreadsheets.record import assemble_record  # Slow to import.
 
-    names = {tag_id: season.get_cluster(tag_id).fruit_names for tag_id in tags}
+    names = {tag_id: season.get_fruit_names(tag_id) for tag_id in tags}
     cells = TableCells(is_numbered=all(table.is_numbered for table in tables))
     if not all(map(_is_only_imported, scans)):
         fruitlets = tuple(
@@ -42,7 +42,8 @@ def restore_table(season: Season, record: BlockRecord, tags: Set[int]) -> BlockR
             elif any(other.diameter_mm for other in later.values()):
                 later[scan.day] = Sighting(Presence.NOT_SEEN)
     if all(table.has_blanks for table in tables):
-        cells = replace(cells, clusters=frozenset(tags & season.cluster_of.keys()))
+        listed = (tag_id for table in season.tables for tag_id in table.event.tag_ids)
+        cells = replace(cells, clusters=frozenset(tags).intersection(listed))
     return replace(assemble_record(record.name, sightings), table=cells)
 
 

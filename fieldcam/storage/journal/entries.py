@@ -31,7 +31,7 @@ from fieldcam.types.stored_lists import Id
 
 IMPORT_OPERATOR, REPROCESS_OPERATOR = "import", "reprocess"
 """The operator names that `import` and `reprocess` record."""
-FORMAT = 5
+FORMAT = 6
 """The format of what this version stores. `old_formats` reads the earlier ones."""
 _KINDS = {kind.__name__: kind for kind in list_kinds()}
 _OLD_KINDS = {kind.__name__: kind for kind in (*format2.KINDS, *format3.KINDS)}

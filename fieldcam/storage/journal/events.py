@@ -15,7 +15,7 @@ nor the meaning of a field may ever change. A new field needs a default.
 from collections.abc import Hashable
 from datetime import date
 from enum import Enum, StrEnum, auto
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Self
 
 import msgspec
 from msgspec import Meta
@@ -36,6 +36,7 @@ Line = Annotated[str, Meta(max_length=1000, pattern=r"^[^\x00-\x1f\x7f-\x9f]*\Z"
 FileName = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\.[a-z0-9]{1,8}\Z")]
 Count = Annotated[int, Meta(ge=0, le=10**12)]
 Year = Annotated[int, Meta(ge=0, le=9999)]
+_SettingValue = Annotated[float, Meta(gt=0, le=10**9)]
 _Angle = Annotated[float, Meta(ge=-360, le=360)]
 
 
@@ -295,6 +296,7 @@ class TreeTreated(BlockEvent, frozen=True):
     replicate: Line = ""
     name: Line = ""
     """As in `Tree`, if it differs from the label."""
+    plot: Line = ""
 
     @property
     def fact(self) -> str:
@@ -305,17 +307,103 @@ class TreeTreated(BlockEvent, frozen=True):
         return f"treatment {self.treatment or 'none'}, replicate {self.replicate or 'none'}"
 
 
+class TableRow(msgspec.Struct, frozen=True, array_like=True):
+    """What an imported table says about one fruitlet on one day, as in `CaliperEntry`."""
+
+    number: Number
+    name: Line
+    value: Millimeters | Answer
+    is_blank: bool = False
+
+    @classmethod
+    def from_entry(cls, entry: CaliperEntry) -> Self:
+        """Return the row that says the same as a line of a caliper sheet."""
+        if isinstance(entry, Missing):
+            return cls(entry.number, entry.name, entry.answer, entry.is_blank)
+        assert isinstance(entry, Calipered)
+        return cls(entry.number, entry.name, entry.diameter_mm)
+
+    @property
+    def fruit(self) -> str:
+        """The fruitlet's name or number in the table."""
+        return self.name or str(self.number)
+
+    def with_number(self, number: int) -> Self:
+        """Return the row of the same fruit under another number of its caliper sheet."""
+        name = "" if self.fruit == str(number) else self.fruit
+        return msgspec.structs.replace(self, number=number, name=name)
+
+    def to_entry(self, visit: Id, tag_id: int) -> CaliperEntry:
+        """Return the line of a caliper sheet that says the same."""
+        number, name, value = self.number, self.name, self.value
+        if isinstance(value, Answer):
+            is_blank = self.is_blank
+            return Missing(visit, tag_id, number=number, name=name, answer=value, is_blank=is_blank)
+        return Calipered(visit, tag_id, number=number, name=name, diameter_mm=value)
+
+
+class TableSheet(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A cluster's rows of one day."""
+
+    visit: Id
+    rows: tuple[TableRow, ...]
+    is_check: bool = False
+    """As in `CalipersFinished`."""
+
+
+class TableCluster(msgspec.Struct, frozen=True):
+    """A cluster of an imported table."""
+
+    number: Count
+    """With its tree, this identifies the cluster."""
+    tag_id: Count
+    """What the importing computer called it. `labels.py` unifies such names."""
+    sheets: tuple[TableSheet, ...] = ()
+
+
+class TableTree(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A tree of an imported table, as in `Tree`."""
+
+    label: Line
+    """What the importing computer called it, or empty for the clusters without a tree."""
+    name: Line = ""
+    treatment: Line = ""
+    replicate: Line = ""
+    plot: Line = ""
+    row: Line = ""
+    settings: dict[Setting, _SettingValue] = {}
+    clusters: tuple[TableCluster, ...] = ()
+    is_numbered: bool = True
+    """As in `BlockRecord`."""
+
+
 class TableImported(BlockEvent, frozen=True):
-    """The entry's other events are from a caliper table."""
+    """A caliper table was imported, with all of its rows. `imports.py` says what follows."""
 
     file: Line
     """The file's name, which stays the same as visits are added to it."""
     is_numbered: bool = True
-    """As in `TableCells`."""
+    """As in `TableTree`, for the sheets of this entry."""
     has_blanks: bool = True
     """False if the table gave each fruitlet's state, so that a missing one says nothing."""
     variety: Line = ""
     """As in `CaliperTable`."""
+    trees: tuple[TableTree, ...] = ()
+    """Empty in format 5, where the entry's other events had one tree's new rows."""
+    settings: dict[Setting, _SettingValue] = {}
+    """The options that apply to the whole block, such as the target."""
+    checksum: Line = ""
+    """The same for the same rows of the same bytes, however those were decoded."""
+
+    @property
+    def clusters(self) -> list[TableCluster]:
+        """The clusters of all of its trees."""
+        return [cluster for tree in self.trees for cluster in tree.clusters]
+
+    @property
+    def tag_ids(self) -> list[int]:
+        """The tags of its clusters."""
+        return [cluster.tag_id for cluster in self.clusters]
 
 
 class TagAssigned(BlockEvent, frozen=True):
@@ -350,7 +438,7 @@ class SettingChanged(BlockEvent, frozen=True):
 
     undo = UndoScope.SETUP, "the setting"
     name: Setting
-    value: Annotated[float, Meta(gt=0, le=10**9)] | None
+    value: _SettingValue | None
     """None if it is unknown again."""
     tree: Line | None = None
 

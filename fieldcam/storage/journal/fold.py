@@ -10,6 +10,8 @@
 6. A withdrawn capture is inactive, and so is a statement or a visit that depends only on withdrawn
    captures.
 7. An entry that was refiled counts as if it had been written on the other visit.
+8. An imported table counts as if it had been typed (`imports.py`), and its clusters are identified
+   by their trees and numbers (`labels.py`).
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -26,9 +28,10 @@ from operator import attrgetter
 from msgspec import structs
 
 from fieldcam._util.text import normalize_name
-from fieldcam.storage.journal import events
+from fieldcam.storage.journal import events, imports, labels
 from fieldcam.storage.journal.entries import Entry, Statement, Statements
 from fieldcam.storage.journal.events import Event
+from fieldcam.storage.journal.old_formats import format5
 from fieldcam.storage.journal.old_formats.folding import complete_kept_pass, drop_restarted
 from fieldcam.storage.journal.season import (
     Block,
@@ -68,12 +71,18 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     catalog = fold_catalog(entries)
     if (merged_block := catalog.get_block(block)) is None:
         raise KeyError(block)
-    active_entries, undos = _drop_undone(
-        entry for entry in entries if entry.block in merged_block.members
-    )
+    of_block = [entry for entry in entries if entry.block in merged_block.members]
+    standing, undos = _drop_undone(of_block)
+    merges = _list_merges(catalog, merged_block)
+    named = format5.drop_withdrawn(of_block, undos)
+    active_entries, tables = labels.unify_names(standing, named, merges)
+    active_ids = {entry.id for entry in active_entries}
+    active_tables = tuple(table for table in tables if table.entry.id in active_ids)
+    expanded = imports.expand_tables(active_entries, tables)
+
     # Each step pops the statements that it uses from `pending`. Any that remain at the end are
     # about a visit or capture that has not been synced yet.
-    pending = _group_by_subject(active_entries)
+    pending = _group_by_subject(expanded)
     setup = _resolve_statements(tuple(pending.pop(events.BlockEvent, ())))
 
     starts = setup.select(events.VisitStarted)
@@ -89,13 +98,14 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     # Drop the entries and the visits that are no longer active because captures were withdrawn.
     if void_entries:
         active_entries = [entry for entry in active_entries if entry.id not in void_entries]
-    emptied_visits = _find_emptied_visits(withdrawn.values(), starts, active_entries, catalog)
+        expanded = [entry for entry in expanded if entry.id not in void_entries]
+    emptied_visits = _find_emptied_visits(withdrawn.values(), starts, expanded, catalog)
     starts = [statement for statement in starts if statement.entry.id not in emptied_visits]
     days = {key: day for key, day in days.items() if key not in emptied_visits}
     visits = _fold_visits(starts, visit_facts, days, captures.values(), clusters.values())
 
     trees, successors = _fold_trees(setup)
-    tags = _fold_tags(setup, clusters.values())
+    tags = _fold_tags(setup, clusters.values(), active_tables)
     # A removed tree's tags go to its successor. A tag may also name a tree that nobody listed.
     tree_of = {tag_id: successors.get(tree or "", tree) for tag_id, (tree, _) in tags.items()}
     unlisted_trees = [tree for tree in tree_of.values() if tree and tree not in trees]
@@ -119,11 +129,13 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
             for assigned in setup.all(events.TagAssigned)
             if assigned.cluster is not None
         },
+        fruit_names=labels.list_fruit_names(tuple(tables)),
         route=_fold_route(setup, tags, tree_of),
         is_planned=setup.last(events.RoutePlanned) is not None,
         settings=settings,
         tag_sizes=tag_sizes,
         sprays=_fold_sprays(setup),
+        sprayed_tags=imports.find_sprayed_tags(active_entries, tables),
         is_unsprayed=setup.last(events.Unsprayed) is not None,
         visits=visits,
         days=days,
@@ -131,12 +143,24 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         withdrawn=withdrawn,
         left_out=tuple(event.footage for event in setup.all(events.PassExcluded) if event.footage),
         clusters=clusters,
+        tables=active_tables,
+        former_tables=tuple(table for table in tables if table.entry.id not in active_ids),
         entries=tuple(active_entries),
         undos=tuple(undos),
         conflicts=tuple(conflicts),
         unknown=sum(entry.unknown for entry in (*catalog.entries, *active_entries)),
         waiting=sum(len(statements) for statements in pending.values()),
     )
+
+
+def _list_merges(catalog: Catalog, block: Block) -> list[Entry]:
+    """Return the entries in which a person merged another block into this one."""
+    commands = ((entry, entry.command) for entry in catalog.entries)
+    return [
+        entry
+        for entry, command in commands
+        if isinstance(command, events.BlockMerged) and command.into in block.members
+    ]
 
 
 def _drop_undone(entries: Iterable[Entry]) -> tuple[list[Entry], list[Entry]]:
@@ -468,7 +492,7 @@ def _fold_scan(
         if stored.event.checked.members
     ]
     current = []
-    for statement in drop_restarted(statements):
+    for statement in imports.drop_overruled_blanks(drop_restarted(statements)):
         event = statement.event
         if _is_zero_count(event) and any(
             statement.entry.is_concurrent(stored.entry) for stored in lists
@@ -608,7 +632,9 @@ def _fold_trees(setup: Facts) -> tuple[list[str], dict[str, str | None]]:
     return labels, successors
 
 
-def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str | None, Entry]]:
+def _fold_tags(
+    setup: Facts, clusters: Iterable[Cluster], tables: Iterable[labels.Table]
+) -> dict[int, tuple[str | None, Entry]]:
     """Return the block's tags, oldest first, each with its tree and the entry that added it.
 
     The tree is None if it is unknown. A tag that nobody assigned joins with its first usable photo,
@@ -624,6 +650,10 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
             continue
         if first := next(filter(_adds_tag, cluster.captures), None):
             tags[cluster.tag_id] = first.taken.tree, first.entry
+    for table in tables:  # One without trees assigns no tags.
+        for tag_id in table.event.tag_ids:
+            if tag_id not in assigned:
+                tags.setdefault(tag_id, (None, table.entry))
     oldest_first = sorted(tags, key=lambda tag_id: tags[tag_id][1].order)
     return {tag_id: tags[tag_id] for tag_id in oldest_first}
 

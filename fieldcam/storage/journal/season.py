@@ -573,17 +573,6 @@ class Cluster:
         """All of its captures, by date."""
         return [capture for scan in self.scans.values() for capture in scan.captures]
 
-    @property
-    def entry_names(self) -> dict[int, str]:
-        """The names that an imported table gave in place of these numbers of its caliper sheets."""
-        entries = (k for scan in self.scans.values() for k in scan.facts.all(events.CaliperEntry))
-        return {entry.number: entry.name for entry in entries if entry.name}
-
-    @property
-    def fruit_names(self) -> dict[int, str]:
-        """The `entry_names`, unless photos have numbered the fruitlets in their own way."""
-        return {} if self.captures else self.entry_names
-
 
 @dataclass(frozen=True, slots=True)
 class Visit:
@@ -711,6 +700,8 @@ class Season:
     """The tree of each of the block's tags."""
     cluster_of: Mapping[int, int]
     """The number of each cluster in the table that it was imported from, by its tag."""
+    fruit_names: Mapping[int, Mapping[int, str]]
+    """The name of each fruitlet in that table, by its tag and its number on the caliper sheets."""
     route: tuple[int, ...]
     """The tags in walking order."""
     is_planned: bool
@@ -720,6 +711,8 @@ class Season:
     tag_sizes: tuple[StatedTagSize, ...]
     """Oldest first, without those that only repeat the one before."""
     sprays: tuple[SprayRecord, ...]
+    sprayed_tags: Mapping[SprayRecord, frozenset[int]]
+    """The clusters that got each spray of only some treatments, whatever those are called now."""
     is_unsprayed: bool
     """Whether a person said that there was no spray, other than any that were entered since."""
     visits: Mapping[date, Visit]
@@ -734,6 +727,10 @@ class Season:
     """The passes that a person left out of an import before they were stored."""
     clusters: Mapping[int, Cluster]
     """The clusters about which anything was recorded, by ascending tag."""
+    tables: tuple[Statement[events.TableImported], ...]
+    """The imported tables, oldest first."""
+    former_tables: tuple[Statement[events.TableImported], ...]
+    """Those that were replaced or withdrawn."""
     entries: tuple[Entry, ...]
     """The block's entries that were not undone or withdrawn, oldest first."""
     undos: tuple[Entry, ...]
@@ -769,7 +766,7 @@ class Season:
             return Tree()
         stated = self.treated.get(label) or events.TreeTreated(self.block.id, label)
         settings = self.settings.get(label, {})
-        return Tree(stated.name or label, stated.treatment, stated.replicate, settings)
+        return Tree(stated.name or label, stated.treatment, stated.replicate, settings, stated.plot)
 
     def get_treatment(self, tag_id: int | None) -> str:
         """Return the treatment of a cluster's tree, or "" if it has none."""
@@ -795,9 +792,17 @@ class Season:
         ]
 
     def list_sprays(self, treatment: str) -> list[SprayRecord]:
-        """Return a treatment's sprays. One for a treatment that was renamed may be anyone's."""
+        """Return a treatment's sprays, and those that any of its trees got under another name.
+
+        A spray for a treatment that no longer exists may be anyone's.
+        """
         others = set(self.treatments) - {treatment}
-        return [k for k in self.sprays if not (k.treatments and others.issuperset(k.treatments))]
+        return [
+            spray
+            for spray in self.sprays
+            if not (spray.treatments and others.issuperset(spray.treatments))
+            or treatment in map(self.get_treatment, self.sprayed_tags[spray] & self.tree_of.keys())
+        ]
 
     def until(self, day: date) -> Self:
         """Return the season without the visits and sprays after a day."""
@@ -823,6 +828,10 @@ class Season:
     def get_cluster(self, tag_id: int) -> Cluster:
         """Return a cluster, which is empty if nothing was recorded about it."""
         return self.clusters.get(tag_id) or Cluster(tag_id, {})
+
+    def get_fruit_names(self, tag_id: int) -> Mapping[int, str]:
+        """Return a cluster's `fruit_names`, unless photos have numbered it in their own way."""
+        return {} if self.get_cluster(tag_id).captures else self.fruit_names.get(tag_id, {})
 
     def get_scan(self, tag_id: int, day: date) -> Scan:
         """Return a scan, which is empty if it has not begun."""

@@ -71,7 +71,7 @@ _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 
 def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
-    names = season.get_cluster(tag_id).fruit_names
+    names = season.get_fruit_names(tag_id)
     for day, scan_list in season.load_lists(tag_id).by_day.items():
         for row in scan_list.fruitlets:
             yield _locate(season, day, tag_id) | {
@@ -297,7 +297,7 @@ def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[C
         lists = (
             dump_json(season.load_lists(tag_id).stored),
             place,
-            season.get_cluster(tag_id).fruit_names,
+            season.get_fruit_names(tag_id),
         )
     stated = [(c.day, [statement.entry.id for statement in c.facts.statements]) for c in captures]
     return hash_with_code(season.block, lists, stated)

@@ -127,7 +127,7 @@ def _iter_block_changes(
     imported = _list_tables(entry for entry in season.entries if entry.id in new)
     withdrawn = _list_tables(undone)
     for file in sorted(imported):
-        yield f"{label}: caliper table {file} {'replaced' if file in withdrawn else 'imported'}"
+        yield f"{label}: caliper table {file} {'updated' if file in withdrawn else 'imported'}"
     for file in sorted(withdrawn - imported):
         yield f"{label}: caliper table {file} withdrawn"
 

@@ -47,6 +47,10 @@ def store_table(
         added = format_count(result.added, "size")
         lines.append(f"Block {result.block}: added {added}; {result.known:,} were there already.")
         lines += [f"  Replaced {change}" for change in result.changes]
+        if result.overrides:
+            values = format_count(len(result.overrides), "value")
+            lines.append(f"  Another file disagrees about {values}. This later import counts:")
+            lines += [f"    {change}" for change in result.overrides]
         if result.beside_photos:
             sheets = format_count(result.beside_photos, "cluster")
             lines.append(f"  For {sheets}, the photos count. These sizes only check them.")

@@ -333,8 +333,9 @@ class WalkSetup:
         """Correct a tree's treatment and replicate, and return a status message."""
         season = self._load_season()
         treatment = choose_spelling(treatment, season.treatments)
-        name = season.treated[label].name if label in season.treated else ""
-        stated = events.TreeTreated(season.block.id, label, treatment, replicate, name)
+        tree = season.get_tree(label)
+        name = "" if tree.name == label else tree.name
+        stated = events.TreeTreated(season.block.id, label, treatment, replicate, name, tree.plot)
         self._store.append(stated)
         return f"Tree {label}: {stated.describe()}."
 

@@ -212,11 +212,12 @@ def test_table_that_the_office_corrected_is_named(farm: Farm, tmp_path: Path) ->
     import_table(farm.office, "--replace")
     assert farm.hand_back().splitlines()[2:] == [
         "Received 1 change from the office:",
-        "  Gala: caliper table gala.csv replaced",
+        "  Gala: caliper table gala.csv updated",
     ]
     table.write_text(table.read_text() + "2,1,8.2,12.1\n")
+    table = table.rename(tmp_path / "more.csv")
     import_table(farm.office)
-    assert "Gala: caliper table gala.csv imported" in farm.hand_back()
+    assert "Gala: caliper table more.csv imported" in farm.hand_back()
 
 
 def test_renaming_names_the_old_block_and_its_undo_is_listed(farm: Farm) -> None:
