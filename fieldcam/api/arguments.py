@@ -47,20 +47,17 @@ def check_choice[Choice: StrEnum](name: str, value: object, choices: type[Choice
     )
 
 
-def check_assumptions(
-    answers: object, baseline: object = None, earlier: Assumptions = NO_ASSUMPTIONS
-) -> Assumptions:
-    """Add answers, by their names, and a baseline to earlier ones, or raise InputError."""
+def check_assumptions(answers: object, baseline: object = None) -> Assumptions:
+    """Convert answers, by their names, and a baseline to assumptions, or raise InputError."""
     if not isinstance(answers, Mapping | None):
         raise InputError(f'answers must be a dict such as {{"blank": "fallen"}}, not {answers!r}.')
+    given = NO_ASSUMPTIONS
     for name, answer in (answers or {}).items():
         possible = check_choice("A key of answers", name, Question).answers
         if not isinstance(answer, str) or answer not in possible:
             raise InputError(f"{name} must be one of {list(possible)}, not {answer!r}.")
-        earlier = earlier.with_answers(possible[answer])
-    return Assumptions(
-        earlier.answers, None if baseline is None else check_day("baseline", baseline)
-    )
+        given = given.with_answers(possible[answer])
+    return Assumptions(given.answers, None if baseline is None else check_day("baseline", baseline))
 
 
 def check_count(name: str, value: object, highest: float = math.inf) -> int | None:

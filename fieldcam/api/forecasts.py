@@ -329,9 +329,9 @@ class Calipers:
         table = table.ignore_unread() if ignore_unread else table
         plan = plan_crop(table.observed, common)
         between = check_interval(start, end)
-        assumptions = check_assumptions(answers, baseline, table.assumptions)
+        assumptions = check_assumptions(answers, baseline)
         report = compute_growth_report(
-            table.observed, between, plan, sprays, day or date.today(), assumptions
+            table.stated, between, plan, sprays, day or date.today(), assumptions
         )
         trees = compute_tree_forecasts(report.forecast, plan_trees(table.observed, common))
         return Forecast(summarize_forecast(report, table.notes, trees=trees, table=table.summary))

@@ -99,6 +99,8 @@ class Assumptions:
     answers: frozenset[Assumption] = frozenset()
     baseline: date | None = None
     """A day of the visit whose clusters form the sample, or None to choose it automatically."""
+    settled: frozenset[Question] = frozenset()
+    """The questions that the source of the measurements has dealt with."""
 
     def choose(self, plausible: Sequence[Assumption], count: int) -> Choice:
         """Return the user's answer to a question, or else the first of its plausible answers."""

@@ -23,8 +23,7 @@ import numpy as np
 
 from fieldcam.errors import InputError
 from fieldcam.growth import bootstrap
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
-from fieldcam.growth.blanks import exclude_bare_trees, fill_blanks
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice, Question
 from fieldcam.growth.bootstrap import Interval, interval90, unite_intervals, widen_to_one_cluster
 from fieldcam.growth.counts import CountCheck
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
@@ -48,6 +47,7 @@ from fieldcam.growth.tally import (
 from fieldcam.growth.tree_variation import SampledCluster, count_trees, draw_tree_errors
 from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
 from fieldcam.growth.unmeasured import (
+    exclude_bare_trees,
     find_passed_over,
     interpret_empty_scans,
     interpret_skipped_clusters,
@@ -139,7 +139,7 @@ class Forecast:
     """The predicted fruit set and crop load of a block from its growth between two visits."""
 
     block: BlockRecord
-    """The measurements as they were interpreted: blanks are filled in, and typos are removed."""
+    """The measurements as they were interpreted, for example without their typos."""
     baseline: BlockVisit
     """The visit whose clusters form the sample."""
     start: BlockVisit
@@ -307,7 +307,7 @@ class Forecast:
     def _resampled_clusters(self) -> tuple[Floats, Floats]:
         """The (R,) bootstrap values of the set (%) and the fruit per cluster, on these trees."""
         sets_pct, per_cluster = self._sample.resample(*self._rules)
-        if self.block.table.is_numbered:
+        if self.block.is_numbered:
             return sets_pct, per_cluster
         factors = np.random.default_rng(bootstrap.SEED).uniform(*SIZE_ORDER_FACTORS, len(sets_pct))
         factors = np.minimum(factors, 100 / np.maximum(sets_pct, 1.0))
@@ -402,7 +402,7 @@ class Forecast:
         # A camera's reference is corrected already, and with few rates no fastest are selected.
         if self.tally is None and len(self.growth) >= REFERENCE_COUNT:
             persisting = self._count_factor * self._sample.count_truly_persisting(*self._rules)
-        if not self.block.table.is_numbered:
+        if not self.block.is_numbered:
             on_tree = self.counts.initial - self.counts.fallen
             persisting = min(USUAL_SIZE_ORDER_FACTOR * persisting, on_tree)
         return round(persisting, 9) / self.persisting
@@ -460,12 +460,11 @@ def compute_forecast(
     Raises:
         InputError: If the visits do not exist or no fruitlet has a possible size on both.
     """
-    block, choices = fill_blanks(observed, assumptions)
-    block, bare_trees, bare = exclude_bare_trees(block, assumptions)
+    block, bare_trees, bare = exclude_bare_trees(observed, assumptions)
     before, after = select_interval(block, start, end, assumptions.baseline)
     baseline = select_baseline(block, before, assumptions.baseline)
-    # A table's blank cells have already raised the question of the skipped clusters.
-    passed_over = [] if observed.table.clusters else find_passed_over(block, baseline, after)
+    is_settled = Question.SKIPPED in assumptions.settled
+    passed_over = [] if is_settled else find_passed_over(block, baseline, after)
     measured = block
     block, skipped = interpret_skipped_clusters(block, passed_over, after, assumptions)
     block, empty = interpret_empty_scans(block, assumptions)
@@ -480,7 +479,7 @@ def compute_forecast(
     if GrowthFlag.MATCH not in flags and not any(interval.growth for interval in summary):
         raise InputError(_explain_no_growth(block, summary, before, after))
     sample = Sample(summary, block, baseline, after)
-    unseen = _choose_unseen(sample, choices, assumptions)
+    unseen = _choose_unseen(sample, assumptions)
     # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
     rules = [Assumption.REFERENCE_TOP20]
     if sample.in_reference.any() and len(baseline.clusters) >= MIN_CLUSTERS:
@@ -495,7 +494,7 @@ def compute_forecast(
     )
     as_bare = assumptions.with_answers(Assumption.EMPTY_SCANS_BARE)
     compute_if_bare = partial(compute_forecast, observed, start, end, plan, as_bare)
-    all_choices = *choices, skipped, empty, bare, suspect, unseen, rule, odd_trees, difference
+    all_choices = skipped, empty, bare, suspect, unseen, rule, odd_trees, difference
     return Forecast(
         block,
         baseline,
@@ -533,12 +532,11 @@ def _exclude_suspect_sizes(
     return cleaned, typos, sorted(trees), choice
 
 
-def _choose_unseen(sample: Sample, blanks: Sequence[Choice], assumptions: Assumptions) -> Choice:
+def _choose_unseen(sample: Sample, assumptions: Assumptions) -> Choice:
     """Choose how often fruitlets persist that a visit with calipers failed to find."""
     count = int(np.count_nonzero(sample.missed_visits))
     plausible = [Assumption.UNSEEN_AVERAGE, Assumption.UNSEEN_FALLEN]
-    repeats_blanks = any(choice.chosen is Assumption.BLANK_UNMEASURED for choice in blanks)
-    if sample.later_source.is_camera or repeats_blanks:
+    if sample.later_source.is_camera or Question.UNSEEN in assumptions.settled:
         count = 0
     return assumptions.choose(plausible, count)
 

@@ -86,7 +86,7 @@ def visits_between(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> Se
     """Return the visits whose sizes are used for growth, including `start` and `end`.
 
     A fruitlet that the camera first sees later was small or occluded before, so it is judged over
-    its widest known interval. A blank cell in a caliper table implies nothing of the kind.
+    its widest known interval. A missing caliper size implies nothing of the kind.
     """
     if block.source is SizeSource.CALIPERS:
         return start, end

@@ -68,7 +68,7 @@ def _find_mixed_up(forecast: Forecast) -> list[int]:
     return [
         tag
         for tag, fruitlets in forecast.by_tag.items()
-        if (block.table.is_numbered and _has_shrunk(fruitlets))
+        if (block.is_numbered and _has_shrunk(fruitlets))
         or (block.source.is_camera and _shows_other_fruit(fruitlets, forecast))
     ]
 

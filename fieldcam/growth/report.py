@@ -14,7 +14,6 @@ from statistics import fmean, median, median_low
 
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
 from fieldcam.growth.odd_clusters import check_clusters, find_odd_clusters
@@ -30,6 +29,7 @@ from fieldcam.growth.recommendation import (
     recommend,
 )
 from fieldcam.growth.sample_size import SampleSize
+from fieldcam.growth.sources import Source, read_source
 from fieldcam.growth.visits import MIN_CLUSTERS, group_visits
 from fieldcam.growth.warnings import (
     ForecastWarning,
@@ -95,7 +95,7 @@ class GrowthReport:
 
 
 def compute_growth_report(
-    block: BlockRecord,
+    source: BlockRecord | Source,
     between: Between = (None, None),
     plan: CropPlan | None = None,
     sprays: Sequence[SprayRecord] | None = None,
@@ -106,7 +106,7 @@ def compute_growth_report(
     """Compute the growth report of a block.
 
     Args:
-        block: The tracked fruitlets, or a caliper table's.
+        source: The measurements.
         between: The two visits; see `select_interval` for the defaults.
         plan: The bloom count and target, if known.
         sprays: The thinning sprays of the block, or None if nobody has stated them.
@@ -120,7 +120,7 @@ def compute_growth_report(
 
     @cache
     def estimate(answers: Assumptions) -> Forecast:
-        return forecast_with_odd_clusters(block, between, plan, answers)
+        return forecast_with_odd_clusters(source, between, plan, answers)
 
     def collect_evidence(answers: Assumptions) -> CropEvidence:
         evidence = summarize_evidence(estimate(answers), today)
@@ -135,27 +135,29 @@ def compute_growth_report(
         )
 
     forecast = estimate(assumptions)
+    block = read_source(source, assumptions).block
     readings: list[Forecast | None] = []
-    for record in block.table.readings:
+    for other in () if isinstance(source, BlockRecord) else source.alternatives:
         try:
-            readings.append(forecast_with_odd_clusters(record, between, plan, assumptions))
+            readings.append(forecast_with_odd_clusters(other, between, plan, assumptions))
         except InputError:
             readings.append(None)
     unread = _compare_readings(forecast, readings)
     problems = [*record_faults, *check_inputs(block, plan, today), *check_measurements(forecast)]
     problems += check_clusters(forecast)
+    if not isinstance(source, BlockRecord):
+        problems += source.warnings
     if unread is not None:
         problems.append(ForecastWarning(unread))
 
     trend = []
     same_baseline = replace(assumptions, baseline=forecast.baseline.first)
-    filled, _ = fill_blanks(block, assumptions)
-    for day in _choose_trend_days(filled, forecast):
+    for day in _choose_trend_days(block, forecast):
         if day == forecast.end.first:
             trend.append(forecast)
         else:
             with suppress(InputError):
-                trend.append(compute_forecast(filled, None, day, plan, same_baseline))
+                trend.append(compute_forecast(block, None, day, plan, same_baseline))
     return GrowthReport(
         recommend(collect_evidence, assumptions, forecast.crop),
         tuple(problems),
@@ -178,19 +180,20 @@ def _choose_trend_days(block: BlockRecord, forecast: Forecast) -> list[date]:
 
 
 def forecast_with_odd_clusters(
-    block: BlockRecord, between: Between, plan: CropPlan | None, assumptions: Assumptions
+    source: BlockRecord | Source, between: Between, plan: CropPlan | None, assumptions: Assumptions
 ) -> Forecast:
-    """Compute a forecast with or without the clusters that it shows to be odd."""
-    forecast = compute_forecast(block, *between, plan, assumptions)
+    """Compute the forecast of a source's reading, with or without the clusters that are odd."""
+    reading = read_source(source, assumptions)
+    assumptions = replace(assumptions, settled=reading.settled)
+    forecast = compute_forecast(reading.block, *between, plan, assumptions)
     odd = find_odd_clusters(forecast) & forecast.by_tag.keys()
-    if not odd:
-        return forecast
     exclude = Assumption.ODD_CLUSTERS_EXCLUDE
     choice = assumptions.choose([Assumption.ODD_CLUSTERS_KEEP, exclude], len(odd))
-    if choice.chosen is exclude:
-        others = block.restrict_to((forecast.by_tag.keys() | block.table.clusters) - odd)
+    if odd and choice.chosen is exclude:
+        others = reading.block.restrict_to(forecast.by_tag.keys() - odd)
         forecast = compute_forecast(others, *between, plan, assumptions)
-    return replace(forecast, choices=(*forecast.choices, choice))
+    choices = *reading.choices, *forecast.choices, choice
+    return replace(forecast, choices=tuple(choice for choice in choices if choice.count))
 
 
 def summarize_evidence(forecast: Forecast, today: date | None) -> CropEvidence:

@@ -70,7 +70,7 @@ class Typo:
     is_certain: bool
     """False if the change is far from the block's, but within what apples can do."""
     location: str
-    """The size's cell in its file, or empty if it is not from a file."""
+    """The size's `Sighting.origin`."""
 
 
 def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[Typo]:
@@ -95,7 +95,7 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
     floor = max(TOO_FAST * fast, HEALTHY_MM_PER_DAY if is_group else VIGOROUS_MM_PER_DAY)
     limit = np.maximum(floor, fast + TOO_FAST_SD * sd_mm / days)
     # Without numbers, a smaller fruitlet takes the rank of one that fell, which is no error.
-    lost_mm = (before_mm - after_mm) * block.table.is_numbered
+    lost_mm = (before_mm - after_mm) * block.is_numbered
     shriveled = np.where(lost_mm > SHRIVELED_MM, lost_mm / before_mm, 0.0)
     is_certain = (
         (rates > np.maximum(limit, PLAUSIBLE_MM_PER_DAY[1]))
@@ -109,7 +109,7 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
         fruitlet, *sizes = pairs[int(k)]
         blame = [(_count_conflicts(fruitlet, sizes[n]), oddness[k, n]) for n in (0, 1)]
         size, neighbor = sizes if blame[0] > blame[1] else sizes[::-1]
-        location = block.table.locations.get((size.tag_id, size.fruitlet, size.day), "")
+        location = fruitlet.sightings[size.day].origin
         typos.append(Typo(size, neighbor, bool(is_certain[k] | is_impossible[k]), location))
     return typos
 

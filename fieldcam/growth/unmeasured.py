@@ -9,8 +9,9 @@ from dataclasses import replace
 from datetime import date
 
 from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
-from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import BlockRecord, Presence, Sighting
+from fieldcam.growth.drops import find_skipped_trees, list_losses, was_hanging
+from fieldcam.growth.visits import BlockVisit, group_visits
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 
 def interpret_empty_scans(
@@ -67,3 +68,54 @@ def _add_bare_scans(block: BlockRecord, scans: Iterable[tuple[int, date]]) -> Bl
         for fruitlet in block.fruitlets
     )
     return replace(block, visits=tuple(sorted(visited)), visited=visited, fruitlets=fruitlets)
+
+
+def exclude_bare_trees(
+    block: BlockRecord, assumptions: Assumptions
+) -> tuple[BlockRecord, list[str], Choice]:
+    """Treat trees that alone lost every fruitlet at once as skipped, unless the user denies that.
+
+    Frost can strip a tree, but so does a 0 in each cell of a tree that is still to be measured.
+
+    Returns:
+        The block without those losses, the names of the trees that were excluded, and the choice.
+    """
+    since: dict[int, date] = {}
+    for visit in group_visits(block):
+        clusters = visit.clusters.difference(since)
+        judged = (fruitlet for fruitlet in block.fruitlets if fruitlet.tag_id in clusters)
+        hanging = [fruitlet for fruitlet in judged if was_hanging(fruitlet, visit)]
+        left = {fruitlet.tag_id for fruitlet in hanging if not _has_fallen(fruitlet, visit)}
+        if left and (emptied := {fruitlet.tag_id for fruitlet in hanging} - left):
+            tags = find_skipped_trees(list_losses(hanging, visit), emptied, block.tree_of)
+            since |= {tag: visit.get_day(tag) for tag in tags}
+    trees = sorted({block.tree_of[tag] for tag in since})
+    if Assumption.SKIPPED_NONE in assumptions.answers:  # That answer covers these losses too.
+        trees = []
+    if block.source.is_camera:  # A person has called each of those clusters bare.
+        trees = []
+    skipped = Assumption.BARE_TREES_SKIPPED
+    choice = assumptions.choose([skipped, Assumption.BARE_TREES_FALLEN], len(trees))
+    if not trees or choice.chosen is not skipped:
+        return block, [], choice
+
+    def is_kept(tag: int, day: date) -> bool:
+        return day < since.get(tag, date.max)
+
+    visited = {
+        day: frozenset(tag for tag in tags if is_kept(tag, day))
+        for day, tags in block.visited.items()
+    }
+    fruitlets = tuple(
+        replace(
+            fruitlet,
+            sightings={day: s for day, s in fruitlet.seen_on if is_kept(fruitlet.tag_id, day)},
+        )
+        for fruitlet in block.fruitlets
+    )
+    return replace(block, visited=visited, fruitlets=fruitlets), trees, choice
+
+
+def _has_fallen(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
+    seen = visit.sighting(fruitlet)
+    return seen is not None and seen[1].presence is Presence.FALLEN

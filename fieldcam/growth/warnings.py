@@ -148,7 +148,6 @@ def check_inputs(
 ) -> Iterator[ForecastWarning]:
     """Warn about a block's dates, tree settings and excluded captures."""
     yield from check_dates(block.visits, today)
-    yield from warn_of(WarningCode.IMPOSSIBLE_SIZES, block.table.impossible)
     yield from warn_of(WarningCode.EMPTY_SCANS, sorted({tag for tag, _ in block.empty_scans}))
     yield from check_tree_settings(plan.unusual if plan else {})
     for code, clusters in (

@@ -79,12 +79,12 @@ def format_condition(recommendation: Recommendation) -> str | None:
     return None if since is None else f"if you have not sprayed since {format_day(since)}"
 
 
-def format_reason(report: GrowthReport) -> str:
+def format_reason(report: GrowthReport, is_file: bool = False) -> str:
     """Return what the grower should do, or what would allow a recommendation."""
     advice = report.recommendation
     crop = report.crop
     if advice.obstacle is not None and not advice.is_heavy:
-        remedies = *_explain_question(report), *_ask_for_counts(report)
+        remedies = *_explain_question(report), *_ask_for_counts(report, is_file)
         return " ".join(filter(None, [format_warning(advice.obstacle), *remedies]))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
@@ -98,12 +98,12 @@ def format_reason(report: GrowthReport) -> str:
     return "No further spray. Hand-thin later if needed."
 
 
-def _ask_for_counts(report: GrowthReport) -> Iterator[str]:
+def _ask_for_counts(report: GrowthReport, is_file: bool) -> Iterator[str]:
     """Yield how to get the counts that would narrow a camera's interval, if it is too wide."""
     cause, due = report.recommendation.cause, report.recommendation.evidence.counts_due
     if cause is WarningCode.WIDE_INTERVAL and due:
         yield f"Count {CLUSTERS_TO_COUNT} of them at the tree, as the walk asks."
-    elif cause is WarningCode.TOO_FEW_COUNTS and report.forecast.block.table.locations:
+    elif cause is WarningCode.TOO_FEW_COUNTS and is_file:
         yield "A table has no counts. Forecast the block in its data folder, or use calipers."
     elif cause is WarningCode.TOO_FEW_COUNTS:
         yield f"Count the fruitlets of the clusters that Route marks with # ({due} to go)."
@@ -136,7 +136,7 @@ def _explain_empty_scans(report: GrowthReport) -> Iterator[str]:
     yield _ask_to_check(sorted({tag_id for tag_id, _ in report.forecast.block.empty_scans}))
 
 
-def format_options(report: GrowthReport) -> str:
+def format_options(report: GrowthReport, is_file: bool = False) -> str:
     """Return the command-line options that supply a missing answer, or "" if none do."""
     advice = report.recommendation
     if advice.question is not None:
@@ -154,10 +154,9 @@ def format_options(report: GrowthReport) -> str:
     is_waiting = any(choice.chosen is Assumption.RECORDS_WAIT for choice in advice.evidence.choices)
     if is_waiting and advice.obstacle in advice.evidence.obstacles:
         return "If that is impossible, check the block's Setup and lists, and add --records ignore."
-    is_table = report.forecast.block.table.locations
     if cause is None or cause not in _PLAN_OPTIONS:
         return ""
-    return f"Use {_PLAN_OPTIONS[cause]}." if is_table else "Use the app's Setup."
+    return f"Use {_PLAN_OPTIONS[cause]}." if is_file else "Use the app's Setup."
 
 
 def _how_to_thin(evidence: CropEvidence) -> str:

@@ -309,7 +309,7 @@ def summarize_forecast(
         measured_by=forecast.block.source,
         baseline=forecast.baseline,
         days=forecast.days,
-        advice=_summarize_advice(report),
+        advice=_summarize_advice(report, is_file=table is not None),
         prediction=_summarize_prediction(forecast),
         is_provisional=evidence.is_provisional,
         plan=evidence.plan,
@@ -342,16 +342,16 @@ def summarize_forecast(
     )
 
 
-def _summarize_advice(report: GrowthReport) -> Advice:
+def _summarize_advice(report: GrowthReport, is_file: bool) -> Advice:
     advice = report.recommendation
-    reason = growth_text.format_reason(report)
+    reason = growth_text.format_reason(report, is_file)
     return Advice(
         advice.code,
         _VERDICTS.get(advice.code),
         growth_text.HEADLINES[advice.code],
         growth_text.format_condition(advice),
         reason,
-        reason_with_options=f"{reason} {growth_text.format_options(report)}".rstrip(),
+        reason_with_options=f"{reason} {growth_text.format_options(report, is_file)}".rstrip(),
         cause=advice.cause,
         question=None if advice.question is None else advice.question.chosen.question,
     )

@@ -30,7 +30,6 @@ from fieldcam.types.fruitlets import (
     Presence,
     Sighting,
     SizeSource,
-    TableCells,
     normalize_fruit_name,
     parse_fruit_number,
 )

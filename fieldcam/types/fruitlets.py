@@ -62,6 +62,8 @@ class Sighting:
     """The instrument that gave the diameter or the state, if that can differ from the block's."""
     is_circled: bool = False
     """Whether the diameter is that of a circle which a person fitted to a photo."""
+    origin: str = field(default="", compare=False, repr=False)
+    """Where a person can correct the size, such as "gala.csv, line 3", if its source says so."""
 
     @property
     def is_present(self) -> bool:
@@ -113,22 +115,6 @@ class ClusterCount:
     """Whether the app chose the cluster for counting, so that it is part of a random sample."""
 
 
-@dataclass(frozen=True, slots=True)
-class TableCells:
-    """What is known about the caliper table from which a block was read."""
-
-    locations: Mapping[tuple[int, str, date], str] = field(default_factory=dict)
-    """The cell of each tag, fruitlet and day, such as "gala.csv, line 3, column 5/18"."""
-    clusters: frozenset[int] = frozenset()
-    """The clusters that the table lists, if it can have blank cells, which give no sightings."""
-    is_numbered: bool = True
-    """False if the fruitlets have no names, and so are matched by size rank."""
-    impossible: tuple[str, ...] = ()
-    """The cells that count as not measured, because no fruitlet has such a size."""
-    readings: tuple[BlockRecord, ...] = ()
-    """What the table would give if content mattered that was neither understood nor dismissed."""
-
-
 @dataclass(frozen=True)
 class BlockRecord:
     """All tagged clusters of one variety of one orchard in one season."""
@@ -156,7 +142,8 @@ class BlockRecord:
     """As in `FruitletList`, by tag and day. A list that is not here has had no repair."""
     empty_scans: frozenset[tuple[int, date]] = frozenset()
     """The tag and day of each empty or ambiguous scan that nobody has called bare."""
-    table: TableCells = field(default_factory=TableCells, compare=False)
+    is_numbered: bool = field(default=True, compare=False)
+    """False if the fruitlets have no names, and so are matched by size rank."""
     trees: Mapping[str, Tree] = field(default_factory=dict, compare=False)
     """The sampled trees by their labels, if more than those is known."""
     cluster_of: Mapping[int, int] = field(default_factory=dict)
@@ -192,5 +179,4 @@ class BlockRecord:
             visited={day: frozenset(visited & tags) for day, visited in self.visited.items()},
             fruitlets=tuple(fruitlet for fruitlet in self.fruitlets if fruitlet.tag_id in tags),
             empty_scans=frozenset(scan for scan in self.empty_scans if scan[0] in tags),
-            table=replace(self.table, clusters=self.table.clusters & tags),
         )

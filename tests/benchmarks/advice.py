@@ -70,12 +70,12 @@ def run_trial(source: SizeSource, problem: Problem, clusters: int, seed: int) ->
     truth = block.true_fruit_per_tree
     plan = CropPlan(BLOOM_CLUSTERS, truth)
     # The target changes no forecast, so all targets share them.
-    estimate = cache(partial(forecast_with_odd_clusters, block.observed, (None, None), plan))
+    estimate = cache(partial(forecast_with_odd_clusters, block.stated, (None, None), plan))
     codes = {ratio: _advise(estimate, CropPlan(BLOOM_CLUSTERS, truth / ratio)) for ratio in RATIOS}
     forecast = estimate(NO_ASSUMPTIONS)
     if (crop := forecast.crop) is None:
         return Trial(codes)
-    plans = dict.fromkeys(block.observed.tree_of.values(), plan)
+    plans = dict.fromkeys(block.stated.record.tree_of.values(), plan)
     trees = (tree.crop for tree in compute_tree_forecasts(forecast, plans))
     intervals = [each.interval90_fruit for each in (crop, *trees) if each is not None]
     is_covered, *of_trees = (low <= truth <= high for low, high in filter(None, intervals))

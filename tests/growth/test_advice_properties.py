@@ -17,8 +17,7 @@ from support.factories.sources import SOURCES
 
 import fieldcam
 from fieldcam.errors import InputError
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Question
-from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.assumptions import Question
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.types import SizeSource
@@ -70,8 +69,8 @@ def test_fuzz_no_table_gives_an_exception_or_nan(
 
 
 def simulate_rows(problem: Problem, seed: int, folder: Path) -> list[list[str]]:
-    block = simulate_block(problem, SizeSource.CALIPERS, seed, folder, clusters=42).observed
-    table = format_table(fill_blanks(block, NO_ASSUMPTIONS)[0], block.table.is_numbered)
+    block = simulate_block(problem, SizeSource.CALIPERS, seed, folder, clusters=42).measured
+    table = format_table(block, block.is_numbered)
     return [line.split(",") for line in table.splitlines()]
 
 
@@ -140,7 +139,7 @@ def test_the_benchmark_gives_the_advice_of_the_report(problem: Problem, tmp_path
     block = simulate_block(problem, SizeSource.CALIPERS, 7, tmp_path)
     for ratio, code in run_trial(SizeSource.CALIPERS, problem, 70, seed=7).codes.items():
         plan = CropPlan(BLOOM_CLUSTERS, block.true_fruit_per_tree / ratio)
-        report = compute_growth_report(block.observed, plan=plan, sprays=[])
+        report = compute_growth_report(block.stated, plan=plan, sprays=[])
         assert report.recommendation.code is code
 
 

@@ -15,7 +15,7 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import format_reason
 from fieldcam.report.summary import summarize_forecast
-from fieldcam.types import BlockRecord, ClusterCount, Presence, SizeSource, TableCells
+from fieldcam.types import BlockRecord, ClusterCount, Presence, SizeSource
 from fieldcam.ui.cli.forecast_text import format_forecast
 
 CLUSTERS, LISTED = 60, 4
@@ -159,12 +159,9 @@ def test_advice_asks_for_counts_where_they_would_settle_it(
 
 
 def test_a_table_is_not_sent_to_the_route_for_counts() -> None:
-    def explain(block: BlockRecord) -> str:
-        return format_reason(compute_growth_report(block, plan=CropPlan(CLUSTERS, 115), sprays=[]))
-
-    table = TableCells(locations={(0, "1", on(0)): "gala.csv, line 2"})
-    assert "Route marks with # (20 to go)" in explain(make_block([]))
-    assert explain(replace(make_block([]), table=table)).endswith("or use calipers.")
+    report = compute_growth_report(make_block([]), plan=CropPlan(CLUSTERS, 115), sprays=[])
+    assert "Route marks with # (20 to go)" in format_reason(report)
+    assert format_reason(report, is_file=True).endswith("or use calipers.")
 
 
 def test_the_cameras_share_of_a_visit_with_calipers_may_miss_fruit_too() -> None:

@@ -29,7 +29,7 @@ def test_the_crop_load_after_a_cold_week_is_not_too_low(tmp_path: Path) -> None:
     ratios = []
     for seed in range(20):
         block = simulate_block(Problem.COLD, SizeSource.CALIPERS, seed, tmp_path)
-        crop = compute_forecast(block.observed, plan=PLAN).crop
+        crop = compute_forecast(block.measured, plan=PLAN).crop
         ratios.append(crop.fruit / block.true_fruit_per_tree)
     assert median(ratios) == pytest.approx(1, abs=0.08)
 
@@ -85,7 +85,7 @@ def test_an_overthinned_block_gets_a_crop_load_that_holds_or_none(
     seed: int, tmp_path: Path
 ) -> None:
     block = simulate_block(Problem.OVERTHINNED, SizeSource.CALIPERS, seed, tmp_path)
-    crop = compute_forecast(block.observed, plan=PLAN).crop
+    crop = compute_forecast(block.measured, plan=PLAN).crop
     assert crop is None or crop.interval90_fruit[0] <= 2 * block.true_fruit_per_tree
 
 

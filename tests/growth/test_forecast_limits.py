@@ -147,7 +147,7 @@ def test_a_second_miss_counts_like_the_first(source: SizeSource, chance: float) 
 def test_forecasts_are_pinned(source: SizeSource, tmp_path: Path) -> None:
     rows: dict[str, Row] = {}
     for seed, problem in enumerate(Problem):
-        block = simulate_block(problem, source, seed, tmp_path, 50).observed
+        block = simulate_block(problem, source, seed, tmp_path, 50).stated
         report = compute_growth_report(block, plan=CropPlan(BLOOM_CLUSTERS, 100), sprays=[])
         forecast, advice = report.forecast, report.recommendation
         assert forecast.interval90_pct and forecast.crop and forecast.crop.interval90_fruit

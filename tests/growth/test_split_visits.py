@@ -135,10 +135,11 @@ def draw_shifts(random: Random) -> Shifts:
 @pytest.mark.parametrize("source", [each for each in SizeSource if each.shows_falls])
 def test_moving_some_trees_keeps_the_forecast(tmp_path: Path, source: SizeSource) -> None:
     def forecast(block: BlockRecord) -> tuple[float, bool]:
+        read = block
         if source is SizeSource.CALIPERS:
             (path := tmp_path / "table.csv").write_text(format_table(block))
-            block = read_calipers(path).observed
-        report = compute_growth_report(block, plan=CropPlan(70, 70))
+            read = read_calipers(path).stated
+        report = compute_growth_report(read, plan=CropPlan(70, 70))
         assert report.crop is not None
         return report.crop.fruit, report.recommendation.code is RecommendationCode.NONE
 
@@ -170,5 +171,5 @@ def test_part_of_a_cluster_may_be_measured_later(
             lines.append(f"{tag // 10},{tag},{fruit},7,{7 + rate * 4},{last}")
         lines.append(f"{tag // 10},{tag},4,7,x,x,{mark}")
     (path := tmp_path / "late.csv").write_text("\n".join(lines))
-    found = compute_forecast(read_calipers(path).observed)
+    found = compute_forecast(read_calipers(path).record)
     assert (found.set_pct, len(found.growth)) == (50.0, 180)

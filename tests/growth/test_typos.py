@@ -13,7 +13,7 @@ from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.typos import find_season_typos
-from fieldcam.types import BlockRecord, FruitletRecord, SizeSource, TableCells
+from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 
 def block_with(*odd: FruitletRecord, growing: int = 40) -> BlockRecord:
@@ -74,7 +74,7 @@ def test_only_typos_of_the_interval_in_use_are_excluded(source: SizeSource) -> N
 def test_a_smaller_size_is_no_typo_if_fruitlets_are_matched_by_rank() -> None:
     block = block_with(made_fruitlet(9, "odd", {7: 17.7, 14: 9.0}))
     assert len(compute_forecast(block).typos) == 1
-    assert not compute_forecast(replace(block, table=TableCells(is_numbered=False))).typos
+    assert not compute_forecast(replace(block, is_numbered=False)).typos
 
 
 @pytest.mark.integration

@@ -10,7 +10,6 @@ from export.evaluate.paper.scores import Evaluation, Timing, score_results, summ
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import CaliperTable
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
@@ -90,10 +89,11 @@ def evaluate_block(
 
 def _interpret_table(season: Season, table: CaliperTable) -> tuple[BlockRecord, list[str]]:
     """Return a table's sizes without blanks and suspected typos, and notes on those."""
-    calipers, choices = fill_blanks(table.observed, table.assumptions)
+    reading = table.stated.read()
+    calipers = reading.block
     typos = find_season_typos(calipers)
     notes = list_table_notes(season, table)
-    notes += [f"{format_choice(choice)}." for choice in choices]
+    notes += [f"{format_choice(choice)}." for choice in reading.choices]
     notes += format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos))
     calipers = exclude_sizes(calipers, (typo.size for typo in typos))
     return replace(calipers, name=season.block.label), notes

@@ -74,7 +74,7 @@ def name_by_size(season: StoredSeason, calipers: BlockRecord) -> BlockRecord:
         for day, listed in season.load_lists(tag_id).by_day.items():
             if listed.used:
                 scans.append(TrialScan(tag_id, day, listed, get_sightings(calipers, tag_id, day)))
-    pairs = pair_sizes(scans, calipers.table.is_numbered)
+    pairs = pair_sizes(scans, calipers.is_numbered)
     rows = {(pair.scan.tag_id, pair.name, pair.scan.day): str(pair.row) for pair in pairs}
 
     sightings: dict[tuple[int, str], dict[date, Sighting]] = {}

@@ -19,6 +19,7 @@ from fieldcam._util.limits import MAX_DATES, MAX_FRUITS, MAX_SIZES
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.blank_sheet import LEGEND
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.dates import (
     Calendar,
     DateCell,
@@ -96,7 +97,6 @@ from fieldcam.formats.spreadsheets.unnamed import (
     set_aside_unranked,
 )
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos, relabel_typo
 from fieldcam.types import BlockRecord, Group, Setting
 from fieldcam.types.stored_lists import compute_digest
@@ -115,12 +115,9 @@ Ledgers = Mapping[str | None, Ledger]
 class CaliperTable:
     """A block's caliper measurements, read from a table."""
 
-    observed: BlockRecord
-    """What the table states. Its blank cells have no sightings."""
+    stated: StatedBlock
     notes: tuple[str, ...]
     """The assumptions made while reading it."""
-    assumptions: Assumptions = NO_ASSUMPTIONS
-    """The user's answers about the table."""
     summary: TableSummary | None = None
     """None unless the table is from a file."""
     unused_roles: tuple[str, ...] = ()
@@ -134,18 +131,24 @@ class CaliperTable:
     """A digest of the file's bytes and of which rows these are, which no decoding changes."""
 
     @property
+    def observed(self) -> BlockRecord:
+        """What the table states. Its blank cells have no sightings."""
+        return self.stated.record
+
+    @property
     def record(self) -> BlockRecord:
         """The measurements with the blank cells filled in."""
-        return fill_blanks(self.observed, self.assumptions)[0]
+        return self.stated.read().block
 
     def until(self, day: date) -> Self:
         """Return the table as it was read before it had any visit after a day."""
         cells = tuple(cell for cell in self.cells if cell.day <= day)
         whole = self.observed
-        record = build_record(whole.name, cells, whole.table.is_numbered, whole.table.impossible)
-        record = replace(record, trees=whole.trees, cluster_of=whole.cluster_of)
+        early = build_record(whole.name, cells, whole.is_numbered)
+        record = replace(early.record, trees=whole.trees, cluster_of=whole.cluster_of)
         summary = self.summary and replace(self.summary, days=summarize_days(record))
-        table = replace(self, observed=record, summary=summary, cells=cells)
+        stated = replace(self.stated, record=record, listed=early.listed)
+        table = replace(self, stated=stated, summary=summary, cells=cells)
         return table.ignore_unread(frozenset())
 
     def ignore_unread(self, contents: Set[str] | None = None) -> Self:
@@ -160,9 +163,8 @@ class CaliperTable:
             replace(k, reason=Omission.USER) if k in known else k for k in self.summary.left_out
         )
         summary = replace(self.summary, left_out=tuple(parts))
-        readings = list_readings(self.observed, self.cells, summary.unread)
-        table = replace(self.observed.table, readings=readings)
-        return replace(self, observed=replace(self.observed, table=table), summary=summary)
+        readings = list_readings(self.stated, self.cells, summary.unread)
+        return replace(self, stated=replace(self.stated, alternatives=readings), summary=summary)
 
 
 def read_calipers(
@@ -314,9 +316,9 @@ def _read_group(
         notes.append(note)
     if not named:
         problems.raise_if_any()
-    record = build_record(group.name, named, all(fruit.fruit for fruit in numbered), impossible)
+    stated = build_record(group.name, named, all(fruit.fruit for fruit in numbered))
     trees = {label: replace(tree, treatment=group.treatment) for label, tree in trees.items()}
-    record = replace(record, trees=trees, cluster_of=cluster_of)
+    record = replace(stated.record, trees=trees, cluster_of=cluster_of)
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
         typos = (relabel_typo(typo, record) for typo in find_season_typos(record))
@@ -336,7 +338,8 @@ def _read_group(
         tuple(sorted(parts, key=lambda omission: not omission.is_prominent)),
     )
     distinct_notes = tuple(dict.fromkeys(filter(None, notes)))
-    read = CaliperTable(record, distinct_notes, assumptions, summary, cells=tuple(named))
+    stated = StatedBlock(record, stated.listed, assumptions, impossible)
+    read = CaliperTable(stated, distinct_notes, summary, cells=tuple(named))
     return read.ignore_unread(frozenset())
 
 

@@ -8,14 +8,14 @@ from collections.abc import Callable, Iterator, Sequence, Set
 from dataclasses import replace
 from itertools import pairwise
 
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.ledger import FRUIT_NUMBERS, LeftOut, Omission
 from fieldcam.formats.spreadsheets.record import build_record
 from fieldcam.formats.spreadsheets.sizes import MIN_MEDIAN_MM, FruitOnDay
 from fieldcam.formats.spreadsheets.unnamed import name_by_size_rank
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.warnings import MAX_SHRUNK_MM
-from fieldcam.types import BlockRecord, Presence
+from fieldcam.types import Presence
 
 MIN_GROUP_CLUSTERS = 10
 """Fewer whole clusters than this are too few for a forecast of their own."""
@@ -25,35 +25,32 @@ MIN_SHRUNK, MIN_SHRUNK_FRACTION = 5, 0.03
 
 
 def list_readings(
-    block: BlockRecord, cells: Sequence[FruitOnDay], unread: Sequence[LeftOut]
-) -> tuple[BlockRecord, ...]:
+    stated: StatedBlock, cells: Sequence[FruitOnDay], unread: Sequence[LeftOut]
+) -> tuple[StatedBlock, ...]:
     """Return the records that a table would give if its unread parts mattered.
 
     Args:
-        block: The record as it was read.
+        stated: The table as it was read.
         cells: The size cells that it was built from.
         unread: The parts that the user has not dismissed.
     """
     if not unread:
         return ()
 
-    def build(changed: Sequence[FruitOnDay]) -> BlockRecord:
-        return build_record(block.name, changed, block.table.is_numbered, ())
+    def build(changed: Sequence[FruitOnDay]) -> StatedBlock:
+        return build_record(stated.record.name, changed, stated.record.is_numbered)
 
     readings = [build(subset) for subset in _iter_singled_out(cells, unread)]
     if any(omission.is_text for omission in unread):
         readings.append(build(_restate(cells, _is_mark, Presence.FALLEN)))
         unmeasured = build(_restate(cells, _is_mark, Presence.NOT_SEEN))
         blanks_too = NO_ASSUMPTIONS.with_answers(Assumption.BLANK_UNMEASURED)
-        readings.append(fill_blanks(unmeasured, blanks_too)[0])
+        readings.append(StatedBlock(unmeasured.read(blanks_too).block))
     if any(omission.part == FRUIT_NUMBERS for omission in unread):
         readings.append(build(match_by_size(cells)))
-    as_read, _ = fill_blanks(block, NO_ASSUMPTIONS)
-    return tuple(
-        record
-        for record in readings
-        if fill_blanks(record, NO_ASSUMPTIONS)[0].fruitlets != as_read.fruitlets
-    )
+    as_read = replace(stated, assumptions=NO_ASSUMPTIONS).read().block.fruitlets
+    differing = (other for other in readings if other.read().block.fruitlets != as_read)
+    return tuple(replace(other, assumptions=stated.assumptions) for other in differing)
 
 
 def _iter_singled_out(

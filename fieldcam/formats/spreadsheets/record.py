@@ -7,7 +7,7 @@ The record holds only what the table states:
 - After a fruitlet's last size, `x`, `0` and `off` mean "fallen". So does a dash in a table that
   also has empty cells there, and `NA` means "not measured" if those empty cells outnumber it.
 - Any other placeholder after the last size is a blank, which gives no sighting.
-  `fieldcam.growth.blanks` decides what blanks mean.
+  `blanks.py` decides what blanks mean.
 """
 
 from collections import Counter
@@ -15,40 +15,32 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.layouts import Placeholder
 from fieldcam.formats.spreadsheets.sizes import FruitOnDay
 from fieldcam.growth.visits import BlockVisit, group_visits
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, TableCells
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 Fruit = tuple[int, str]
 """Cluster number and fruitlet name."""
 Sightings = Mapping[Fruit, Mapping[date, Sighting]]
 
 
-def build_record(
-    name: str, cells: Sequence[FruitOnDay], is_numbered: bool, impossible: tuple[str, ...]
-) -> BlockRecord:
-    """Build a table's block record from all its size cells, in which every fruitlet has a name.
-
-    `TableCells` describes the last two arguments.
-    """
+def build_record(name: str, cells: Sequence[FruitOnDay], is_numbered: bool) -> StatedBlock:
+    """Build what a table states from all its size cells, in which every fruitlet has a name."""
     by_fruit: dict[Fruit, dict[date, FruitOnDay]] = {}
     for fruit in cells:
         by_fruit.setdefault((fruit.cluster, fruit.fruit), {})[fruit.day] = fruit
     has_states = any(fruit.presence is Presence.SIZED for fruit in cells)
     sightings = _read_states(by_fruit) if has_states else _read_sizes(by_fruit)
     trees = {fruit.cluster: fruit.tree for fruit in cells if fruit.tree}
-    table = TableCells(
-        {(fruit.cluster, fruit.fruit, fruit.day): fruit.location for fruit in cells},
-        frozenset(() if has_states else (cluster for cluster, _ in by_fruit)),
-        is_numbered,
-        impossible,
-    )
     sources = Counter(fruit.source for fruit in cells if fruit.diameter_mm is not None)
     if len(sources) > 1:
         sightings = _name_instruments(sightings, by_fruit)
     source = max(sources, key=sources.__getitem__, default=SizeSource.CALIPERS)
-    return replace(assemble_record(name, sightings), source=source, tree_of=trees, table=table)
+    record = replace(assemble_record(name, sightings), source=source, tree_of=trees)
+    listed = frozenset(() if has_states else (cluster for cluster, _ in by_fruit))
+    return StatedBlock(replace(record, is_numbered=is_numbered), listed)
 
 
 def _name_instruments(
@@ -68,7 +60,7 @@ def _read_states(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sightin
     """Read a table that fieldcam exported with every fruitlet's state in columns of their own."""
     return {
         fruit: {
-            day: Sighting(cell.presence, cell.diameter_mm, cell.certainty)
+            day: Sighting(cell.presence, cell.diameter_mm, cell.certainty, origin=cell.location)
             for day, cell in cells.items()
             if cell.presence is not None
         }
@@ -80,7 +72,7 @@ def _read_sizes(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sighting
     """Read a table that has only size cells, by the rules in the module's docstring."""
     sightings = {
         fruit: {
-            day: Sighting(Presence.SIZED, cell.diameter_mm, cell.certainty)
+            day: Sighting(Presence.SIZED, cell.diameter_mm, cell.certainty, origin=cell.location)
             for day, cell in cells.items()
             if cell.diameter_mm is not None
         }

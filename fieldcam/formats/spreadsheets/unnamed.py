@@ -17,7 +17,6 @@ from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.record import build_record
 from fieldcam.formats.spreadsheets.sizes import FruitOnDay, shorten_location
 from fieldcam.growth.assumptions import Assumptions
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.warnings import CLEARLY_SHRUNK_MM
 from fieldcam.types import Presence
 
@@ -233,7 +232,7 @@ def set_aside_unranked(
     """
     if not ranked:
         return list(cells), ""
-    record, _ = fill_blanks(build_record("", cells, False, ()), assumptions)
+    record = build_record("", cells, False).read(assumptions).block
     gaps = {(cell.cluster, cell.day) for cell in cells if cell.presence is Presence.NOT_SEEN}
     gaps |= {
         (fruitlet.tag_id, day)

@@ -12,6 +12,7 @@ from pathlib import Path
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
 from fieldcam.errors import InputError, SeveralGroupsError
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import plan_crop, plan_trees
 from fieldcam.growth.forecast import compute_forecast, find_uncertain_matches
@@ -76,12 +77,14 @@ def forecast_block(
     today = as_of or (None if season.is_simulated else date.today())
     season = season if as_of is None else season.until(as_of)
     clusters = load_clusters(season, method, size_rule, progress, group.treatment)
-    record = replace(build_record(season, clusters, group.treatment), name=group.name)
+    stated = build_source(season, clusters, group.treatment)
+    record = replace(stated.record, name=group.name)
     plan = plan_crop(record, season.get_settings())
     if season.sprays or season.is_unsprayed:
         sprays = (*season.list_sprays(group.treatment), *(sprays or ()))
+    source = replace(stated, record=record)
     faults = tuple(_find_record_faults(season))
-    report = compute_growth_report(record, between, plan, sprays, today, assumptions, faults)
+    report = compute_growth_report(source, between, plan, sprays, today, assumptions, faults)
     questions = check_lists(clusters, report.forecast.start.first, report.forecast.end.days[-1])
     problems = *check_scans(season, clusters), *questions, *report.problems
     report = replace(report, problems=problems)
@@ -184,6 +187,13 @@ def load_clusters(
 def build_record(
     season: StoredSeason, clusters: Mapping[int, ClusterLists], treatment: str | None = None
 ) -> BlockRecord:
+    """Return the likeliest reading of `build_source`."""
+    return build_source(season, clusters, treatment).read().block
+
+
+def build_source(
+    season: StoredSeason, clusters: Mapping[int, ClusterLists], treatment: str | None = None
+) -> StatedBlock:
     """Build the growth model's input from the lists, with the counts of what was left out.
 
     The arguments are the result of `load_clusters`, and the `treatment` that it was given.
@@ -202,15 +212,16 @@ def build_record(
             if capture.tag_id is None and capture.id not in visit.retaken:
                 (undecided if capture.result else unanalyzed)[day] += 1
     lists = {tag_id: cluster.all_by_day for tag_id, cluster in clusters.items()}
-    record = restore_table(season, build_block_record(season.block.label, lists), tags)
+    stated = restore_table(season, build_block_record(season.block.label, lists), tags)
     counts = {scan: count for scan, count in _collect_counts(season).items() if scan[0] in tags}
-    return replace(
-        record,
+    record = replace(
+        stated.record,
         tree_of={tag: tree for tag, tree in season.tree_of.items() if tree and tag in tags},
         trees={label: tree for label, tree in trees.items() if treatment in (None, tree.treatment)},
         cluster_of={tag: number for tag, number in season.cluster_of.items() if tag != number},
         counts=counts,
-        empty_scans=record.empty_scans.difference(counts),  # Counted fruit shows that it failed.
+        # Counted fruit shows that a scan failed.
+        empty_scans=stated.record.empty_scans.difference(counts),
         unanalyzed=+unanalyzed,
         undecided=+undecided,
         methods={
@@ -220,6 +231,7 @@ def build_record(
         },
         disputed=frozenset(scan for scan in _iter_disputed_scans(season) if scan[0] in tags),
     )
+    return replace(stated, record=record)
 
 
 def _collect_methods(season: StoredSeason, listed: FruitletList) -> frozenset[Hashable]:

@@ -152,14 +152,14 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Fore
     sprays: list[SprayRecord] | None = [] if sheet.is_unsprayed else None
     if sheet.sprayed_on is not None:
         sprays = [SprayRecord(sheet.sprayed_on)]
-    report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
+    report = compute_growth_report(table.stated, (None, None), plan, sprays, today, assumptions)
     trees = compute_tree_forecasts(report.forecast, plan_trees(table.observed, common))
     return summarize_forecast(report, table.notes, trees=trees, table=table.summary)
 
 
 def is_provisional(table: CaliperTable, sheet: Spreadsheet, today: date) -> bool:
     """Return whether a spreadsheet's unread content could change its advice."""
-    if not table.observed.table.readings:
+    if not table.stated.alternatives:
         return False
     with suppress(InputError):  # Its screen says why there is no forecast.
         return forecast_table(table, sheet, today).is_provisional

@@ -392,6 +392,8 @@ class TableImported(BlockEvent, frozen=True):
     """Empty in format 5, where the entry's other events had one tree's new rows."""
     settings: dict[Setting, _SettingValue] = {}
     """The options that apply to the whole block, such as the target."""
+    answers: tuple[Line, ...] = ()
+    """The names of the `Assumption`s that the user chose for its blank cells."""
     checksum: Line = ""
     """The same for the same rows of the same bytes, however those were decoded."""
 

@@ -1,7 +1,10 @@
 """`fieldcam import TABLE`: a caliper table into the store."""
 
+from collections.abc import Mapping
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.errors import InputError, SeveralGroupsError
@@ -9,14 +12,23 @@ from fieldcam.types import DataKind
 from fieldcam.ui.cli.console import emit_either, narrate
 from fieldcam.ui.cli.table_options import TableOptions
 
+if TYPE_CHECKING:
+    from fieldcam.formats.spreadsheets.calipers import CaliperTable
+
 TABLE_SUFFIXES = (".csv", ".tsv", ".txt", ".xlsx", ".xlsm", ".xls", ".ods")
 
 
 def store_table(
-    path: Path, data: Path, block: str, options: TableOptions, replaces: bool, as_json: bool
+    path: Path,
+    data: Path,
+    block: str,
+    options: TableOptions,
+    answers: Mapping[str, str],
+    replaces: bool,
+    as_json: bool,
 ) -> None:
     """Store a table, or only its groups that `block` names, and print what was added."""
-    from fieldcam.api.arguments import check_settings
+    from fieldcam.api.arguments import check_assumptions, check_settings
     from fieldcam.formats.spreadsheets.calipers import check_roles, read_groups
     from fieldcam.report.trials import merge_lines
     from fieldcam.storage.store.store import open_store
@@ -25,10 +37,12 @@ def store_table(
 
     file = escape_surrogates(path.name)
     common = check_settings(**options.check_plan())
+    given = check_assumptions(answers)
+    select = partial(read_groups, path, options.dates or (), roles=dict(options.role))
     try:
-        read = read_groups(path, options.dates or (), block, dict(options.role))
+        read = select(block, assumptions=given)
     except SeveralGroupsError:  # The name is that of the new block, and selects nothing.
-        read = read_groups(path, options.dates or (), None, dict(options.role))
+        read = select(None, assumptions=given)
     check_roles(read)
     groups = {}
     for group, table in read.items():
@@ -38,9 +52,9 @@ def store_table(
     with open_store(data, DataKind.FIELD) as store:
         results = import_table(store, file, groups, block, common, replaces)
         update_tables_at_once(store)
-    for note in merge_lines([(group, table.notes) for group, table in groups.items()]):
+    for note in merge_lines([(group, _list_notes(table)) for group, table in groups.items()]):
         narrate(note)
-    for location in (k for table in groups.values() for k in table.observed.table.impossible):
+    for location in (k for table in groups.values() for k in table.stated.impossible):
         narrate(f"Warning: {location}: no fruitlet has this size, so it counts as not measured.")
     lines = [f"Read {', '.join(group.name for group in groups)} from {file}."]
     for result in results:
@@ -55,6 +69,13 @@ def store_table(
             sheets = format_count(result.beside_photos, "cluster")
             lines.append(f"  For {sheets}, the photos count. These sizes only check them.")
     emit_either(as_json, {"blocks": list(map(asdict, results))}, lines)
+
+
+def _list_notes(table: CaliperTable) -> list[str]:
+    """Return what was assumed in reading a table, including the meaning of its blanks."""
+    from fieldcam.report.growth_warnings import format_choice
+
+    return [*table.notes, *(f"{format_choice(choice)}." for choice in table.stated.read().choices)]
 
 
 def withdraw_stored_table(path: Path, data: Path, block: str | None, as_json: bool) -> None:

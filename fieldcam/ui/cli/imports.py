@@ -15,6 +15,7 @@ from cyclopts import Parameter
 from fieldcam._util.command_line import Json, Switch, create_group, parse_with
 from fieldcam._util.text import format_count, parse_decimal
 from fieldcam.errors import CheckFailedError, InputError
+from fieldcam.growth.assumptions import Question
 from fieldcam.types import Presence, ScanState, Setting
 from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, Ambiguity
 from fieldcam.types.plausibility import SETTING_RANGES
@@ -30,7 +31,7 @@ from fieldcam.ui.cli.console import (
     open_progress,
 )
 from fieldcam.ui.cli.import_table import TABLE_SUFFIXES, store_table, withdraw_stored_table
-from fieldcam.ui.cli.options import DataFolder, Day, Name, TagSize
+from fieldcam.ui.cli.options import DataFolder, Day, Name, TagSize, answer_to
 from fieldcam.ui.cli.table_options import NO_TABLE_OPTIONS, TableOptions
 
 if TYPE_CHECKING:
@@ -85,6 +86,8 @@ def import_captures(
     accept_confirm: Switch = False,
     tag_size_mm: TagSize = None,
     table_options: TableOptions = NO_TABLE_OPTIONS,
+    blank: Annotated[str | None, answer_to(Question.BLANK)] = None,
+    skipped: Annotated[str | None, answer_to(Question.SKIPPED)] = None,
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
@@ -126,8 +129,10 @@ def import_captures(
             )
         if block is None or withdraw:
             return withdraw_stored_table(source, resolve_data_path(data), block, as_json)
-        return store_table(source, resolve_data_path(data), block, table_options, replace, as_json)
-    if table_options != NO_TABLE_OPTIONS:
+        answers = {name: k for name, k in (("blank", blank), ("skipped", skipped)) if k}
+        folder = resolve_data_path(data)
+        return store_table(source, folder, block, table_options, answers, replace, as_json)
+    if table_options != NO_TABLE_OPTIONS or blank or skipped:
         raise InputError(f"{source} is not a caliper table.", "Leave out the options for one.")
     from fieldcam.workflows.importing.requests import ImportRequest
     from fieldcam.workflows.importing.run import withdraw_import

@@ -5,6 +5,7 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam.errors import InputError, MissingDatesError
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.growth.assumptions import Assumptions, Question
 from fieldcam.growth.visits import find_days_in_other_year
@@ -54,7 +55,7 @@ def load_entered_table(season: Season) -> CaliperTable:
             f"No caliper sizes were entered for block {season.block.label}.",
             "Name a table with --calipers, or enter them on the app's Calipers screen.",
         )
-    return CaliperTable(record, ())
+    return CaliperTable(StatedBlock(record), ())
 
 
 def get_sightings(record: BlockRecord, tag_id: int, day: date) -> dict[str, Sighting]:

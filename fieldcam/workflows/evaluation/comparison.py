@@ -11,10 +11,10 @@ import numpy as np
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.formats.spreadsheets.typos import format_typo
 from fieldcam.growth.assumptions import Assumption
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.rates import CAMERA_VISIT_SCALE_SD
 from fieldcam.growth.typos import find_season_typos
 from fieldcam.growth.visits import MIN_DAYS
@@ -225,12 +225,13 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     is_entered = table is None
     table = table or load_entered_table(season)
     observed = table.observed
-    assumptions = table.assumptions.with_answers(Assumption.SKIPPED_NONE)
-    calipers, choices = fill_blanks(observed, assumptions)
+    assumptions = table.stated.assumptions.with_answers(Assumption.SKIPPED_NONE)
+    reading = table.stated.read(assumptions)
+    calipers = reading.block
     stated = {(tag_id, day) for day, tags in observed.visited.items() for tag_id in tags}
     blank_is_fallen = Assumption.BLANK_FALLEN in assumptions.answers
     scans = []
-    for tag_id in sorted({tag_id for tag_id, _ in stated} | observed.table.clusters):
+    for tag_id in sorted({tag_id for tag_id, _ in stated} | table.stated.listed):
         first_day = min((day for tag, day in stated if tag == tag_id), default=date.min)
         days = [day for day in observed.visits if day >= first_day]
         for scan in load_trial_scans(season, calipers, tag_id, days):
@@ -253,23 +254,23 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     notes = list_table_notes(season, table)
     notes += [
         f"{format_choice(choice)}. NA and missing rows count as blank. --blank changes that."
-        for choice in choices
+        for choice in reading.choices
         if choice.chosen is not Assumption.SKIPPED_NONE
     ]
-    notes += [
-        f"{cell} is left out: no fruitlet has that size." for cell in observed.table.impossible
-    ]
-    if observed.table.is_numbered:
+    notes += [f"{cell} is left out: no fruitlet has that size." for cell in table.stated.impossible]
+    if observed.is_numbered:
         notes += [
             f"{format_typo(typo)} It is still compared." for typo in find_season_typos(calipers)
         ]
-    comparison = compare_scans(season.block.label, scans, observed.table.is_numbered)
+    comparison = compare_scans(season.block.label, scans, observed.is_numbered)
     warnings = [*comparison.warnings, *_check_coverage(season, stated, scans)]
     warnings += [TrialWarning(TrialWarningCode.TABLE, note) for note in notes]
     whole_block = None
     if comparison.visits is not None:
         partial = {scan.tag_id for scan in scans if not scan.is_complete}
-        whole_clusters = observed.restrict_to({tag_id for tag_id, _ in stated} - partial)
+        whole = {tag_id for tag_id, _ in stated} - partial
+        of_whole = StatedBlock(observed.restrict_to(whole), table.stated.listed & whole)
+        whole_clusters = of_whole.read(assumptions).block
         with suppress(InputError):  # The other comparison has warned of the cause.
             check_one_treatment(scans)
             whole_block = compare_with_growth(

@@ -59,6 +59,8 @@ def compare_table(
         for key, place, row in _iter_rows(earlier.event, before):
             if key in own and not row.is_blank:
                 result.changes.append(f"{place}: {_format_value(row)}, now missing")
+    if any(earlier.event.answers not in ((), table.answers) for earlier in replaced):
+        result.changes.append("the answers to --blank and --skipped, now different or missing")
     for tree in table.trees:
         result.changes += _compare_tree(tree, before, after)
         for cluster in tree.clusters:

@@ -130,7 +130,7 @@ def _read_trees(file: str, table: CaliperTable) -> Iterator[tuple[TableTree, dic
         )
     for label, clusters in clusters_of.items():
         tree = _describe_tree(label, record.trees.get(label, Tree()))
-        yield replace(tree, is_numbered=record.table.is_numbered), clusters
+        yield replace(tree, is_numbered=record.is_numbered), clusters
 
 
 def _describe_tree(label: str, tree: Tree) -> TableTree:

@@ -102,9 +102,10 @@ def _store_block(
     head = events.TableImported(
         block,
         file,
-        has_blanks=all(table.observed.table.clusters for table in tables),
+        has_blanks=all(table.stated.listed for table in tables),
         variety=tables[0].variety,
         settings=_keep_options(before, earlier, common),
+        answers=tuple(sorted(answer.name for answer in tables[0].stated.assumptions.answers)),
         checksum=tables[0].checksum,
     )
     trees = build_trees(head, tables, before, earlier, ensure_visit)
@@ -241,7 +242,7 @@ def _check_storable(file: str, table: CaliperTable) -> None:
             f"{file} has sizes from a camera, and only caliper sizes can be imported.",
             "Use `fieldcam sync` to copy a block with its photos.",
         )
-    if table.observed.table.readings and table.summary:
+    if table.stated.alternatives and table.summary:
         parts = ", ".join(part.part for part in table.summary.unread)
         raise InputError(
             f"{file} has content that was not read, and that could change its figures: {parts}.",

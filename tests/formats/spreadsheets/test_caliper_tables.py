@@ -20,7 +20,6 @@ from export.simulator.plan import BlockPlan
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
-from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.visits import group_visits
 from fieldcam.report.wide_table import format_wide_table
@@ -401,7 +400,7 @@ def count_fallen(record: BlockRecord) -> int:
 
 
 def list_questions(table: CaliperTable) -> list[str]:
-    _, choices = fill_blanks(table.observed, table.assumptions)
+    choices = table.stated.read().choices
     return [each.chosen.question for each in choices if each.alternatives]
 
 
@@ -868,7 +867,7 @@ def test_an_unknown_column_is_unread_unless_it_selects_the_block(tmp_path: Path)
     rows = (f"{'AB'[tag // 20]},{tag},{fruit},8,12\n" for tag in range(40) for fruit in (1, 2))
     path.write_text("Sorte,cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
     assert len(read_calipers(path, block="A").record.fruitlets) == 40
-    assert read_calipers(path).observed.table.readings
+    assert read_calipers(path).stated.alternatives
     with pytest.raises(InputError, match='"A", "B"'):
         read_calipers(path, roles={"column Sorte": "variety"})
 

@@ -73,7 +73,7 @@ def list_series(table: CaliperTable) -> Series:
 def assert_is_clean(table: CaliperTable) -> None:
     assert table.record.visits == (FIRST, SECOND)
     assert list_series(table) == sorted(SERIES, key=str)
-    assert table.record.table.readings == ()
+    assert table.stated.alternatives == ()
 
 
 @pytest.mark.parametrize(
@@ -273,7 +273,7 @@ def test_count_of_fruitlets_matters_only_if_it_differs_from_the_sizes(
     assert_is_clean(read(tmp_path, [[*header, heading], *rows]))
     assert_is_clean(read(tmp_path, [[*header, heading], *([*k[:-1], f"{k[-1]}.0"] for k in rows)]))
     rows[50][-1] = 9
-    assert read(tmp_path, [[*header, heading], *rows]).record.table.readings
+    assert read(tmp_path, [[*header, heading], *rows]).stated.alternatives
 
 
 def make_long(series: Series = SERIES) -> list[list[object]]:
@@ -317,7 +317,7 @@ Layout = Callable[[Series], list[list[object]]]
 def test_unnamed_fruitlet_keeps_its_place(tmp_path: Path, layout: Layout, text: str) -> None:
     table = read(tmp_path, layout(leave_unmeasured(text)))
     assert list_series(table) == sorted(leave_unmeasured("not_seen"), key=str)
-    assert table.record.table.is_numbered
+    assert table.record.is_numbered
 
 
 def test_row_is_one_fruitlet_without_any_gap(tmp_path: Path) -> None:
@@ -335,7 +335,7 @@ def test_sizes_in_an_order_of_their_own_are_matched_by_rank(
 ) -> None:
     table = read(tmp_path, layout(rearrange(SERIES, arrange)))
     assert list_series(table) == sorted(rearrange(SERIES, sort_sizes), key=str)
-    assert not table.record.table.is_numbered
+    assert not table.record.is_numbered
 
 
 @LAYOUTS

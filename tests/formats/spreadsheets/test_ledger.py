@@ -480,13 +480,9 @@ def test_only_new_content_is_asked_about_again(tmp_path: Path) -> None:
     assert summary is not None
     (title,) = summary.unread
     rows.insert(0, [])
-    assert (
-        not read_calipers(save(tmp_path, rows))
-        .ignore_unread(title.contents)
-        .observed.table.readings
-    )
+    assert not read_calipers(save(tmp_path, rows)).ignore_unread(title.contents).stated.alternatives
     rows[0] = ["x is hidden"]
-    assert read_calipers(save(tmp_path, rows)).ignore_unread(title.contents).observed.table.readings
+    assert read_calipers(save(tmp_path, rows)).ignore_unread(title.contents).stated.alternatives
 
 
 @pytest.mark.parametrize(("note", "unread"), [("russet", 0), ("dropped", 1)])

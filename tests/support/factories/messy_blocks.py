@@ -10,6 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from export.simulator.plan import BlockPlan, FruitletPlan, Variety
+from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.calipers import read_calipers
 from fieldcam.types import BlockRecord, ClusterCount, FruitletRecord, Presence, Sighting, SizeSource
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
@@ -33,9 +34,13 @@ class Problem(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class MessyBlock:
-    observed: BlockRecord
+    stated: StatedBlock
     true_fruit_per_tree: float
     """The growth model's result for all trees, if sizes were exact and growers were known."""
+
+    @property
+    def measured(self) -> BlockRecord:
+        return self.stated.read().block
 
 
 def simulate_block(
@@ -73,12 +78,13 @@ def simulate_block(
         chosen = rng.permutation(sorted(block.visited[last]))[:CLUSTERS_TO_COUNT].tolist()
         counts = {(tag, last): ClusterCount(on_tree[tag], is_chosen=True) for tag in chosen}
         block = replace(block, counts=counts)
+    stated = StatedBlock(block)
     if source is SizeSource.CALIPERS:
         path = folder / f"{seed}.csv"
         path.write_text(format_table(block, is_numbered=problem is not Problem.UNNUMBERED))
-        block = read_calipers(path).observed
+        stated = read_calipers(path).stated
     return MessyBlock(
-        block, compute_true_crop(variety, clusters, spared.get(problem, 1.0) * bearing)
+        stated, compute_true_crop(variety, clusters, spared.get(problem, 1.0) * bearing)
     )
 
 
