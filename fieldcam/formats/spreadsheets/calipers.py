@@ -20,6 +20,7 @@ from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.blank_sheet import LEGEND
 from fieldcam.formats.spreadsheets.blanks import StatedBlock
+from fieldcam.formats.spreadsheets.cells import FALLEN, parse_size_cell
 from fieldcam.formats.spreadsheets.dates import (
     Calendar,
     DateCell,
@@ -29,6 +30,7 @@ from fieldcam.formats.spreadsheets.dates import (
     parse_dates,
     strip_time,
 )
+from fieldcam.formats.spreadsheets.exports import is_matched_by_size, list_exported_columns
 from fieldcam.formats.spreadsheets.forms import is_entry_time, is_other_event
 from fieldcam.formats.spreadsheets.groups import is_group_heading, split_groups
 from fieldcam.formats.spreadsheets.headers import (
@@ -43,7 +45,6 @@ from fieldcam.formats.spreadsheets.headers import (
 from fieldcam.formats.spreadsheets.layouts import (
     CLUSTER,
     DATE,
-    FALLEN,
     FRUIT,
     LAYOUTS_HINT,
     TAG,
@@ -61,7 +62,6 @@ from fieldcam.formats.spreadsheets.layouts import (
     list_size_columns,
     name_fruit_by_row,
     parse_cells,
-    parse_size_cell,
     visit_columns,
 )
 from fieldcam.formats.spreadsheets.ledger import (
@@ -316,7 +316,8 @@ def _read_group(
         notes.append(note)
     if not named:
         problems.raise_if_any()
-    stated = build_record(group.name, named, all(fruit.fruit for fruit in numbered))
+    is_numbered = all(k.fruit for k in numbered) and not any(map(is_matched_by_size, tables))
+    stated = build_record(group.name, named, is_numbered)
     trees = {label: replace(tree, treatment=group.treatment) for label, tree in trees.items()}
     record = replace(stated.record, trees=trees, cluster_of=cluster_of)
     if problems:
@@ -525,6 +526,8 @@ def _account_for(
         ledger.claim(
             [cell] if cell[1] in sized | unused | labeled and (is_used or is_unit(text)) else []
         )
+    exported = list_exported_columns(table)
+    ledger.claim(cell for cell in ledger.find([*header, *rows]) if cell[1] in exported)
     ledger.marks |= {k.text.lower() for k in cells if k.text and k.size.diameter_mm is None}
     codes = ledger.read_codes(table, roles)
     for cell in product(rows, labeled):

@@ -7,16 +7,30 @@ paper's authors). The database export of the Field Book app is a long table with
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
-from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import date
-from enum import IntEnum
 from functools import lru_cache, partial
 from itertools import pairwise, zip_longest
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
+from fieldcam.formats.spreadsheets.cells import (
+    DECIMAL,
+    FALLEN,
+    FOOTNOTE,
+    NOT_MEASURED,
+    PLACEHOLDERS,
+    SizeCell,
+    parse_size_cell,
+)
 from fieldcam.formats.spreadsheets.dates import DateCell, is_date_like
+from fieldcam.formats.spreadsheets.exports import (
+    STATE,
+    StateColumns,
+    find_long_columns,
+    find_wide_columns,
+    is_exported,
+)
 from fieldcam.formats.spreadsheets.forms import is_circumstance, is_person, is_visit_date
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
@@ -41,21 +55,18 @@ from fieldcam.formats.spreadsheets.ledger import (
     LATERAL,
     SUMMARY,
     Roles,
-    ask_for_role,
     name_column,
 )
 from fieldcam.formats.spreadsheets.sheets import (
     MAX_QUOTED_CHARS,
-    UNCALCULATED,
     Address,
     Problems,
     Sheet,
     normalize_label,
     parse_whole_number,
-    quote,
 )
 from fieldcam.formats.spreadsheets.trees import find_readable_settings, name_trial_columns
-from fieldcam.types import Presence, SizeSource, normalize_fruit_name
+from fieldcam.types import SizeSource, normalize_fruit_name
 
 CLUSTER = (
     "cluster",
@@ -73,9 +84,7 @@ FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id", "apple")
 DATE = ("date", "day", "timestamp", "observation_time_stamp")
 """In order of preference. `_name_date_column` gives the first name to other headings."""
 DIAMETER = ("diameter_mm", "diameter", "diam_mm", "diam", "size_mm", "size")
-DIAM, STATE, CERTAINTY, INSTRUMENT = "diam.", "state.", "sure.", f"{MEASURED_BY}."
-"""The prefixes of the dates in the headings of an exported table."""
-FLAGS_COLUMN = "flags"
+
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _FRUIT_COLUMN = re.compile(
     r"(?:f|fl|fruit|fruitlet|l|lat|lateral|side)[._-]{0,2}\d{1,9}|k(?:ing)?_?(?:f|fruit|fruitlet)?",
@@ -100,103 +109,6 @@ LAYOUTS_HINT = (
     " or tag,fl1,fl2 (or king,L1,L2) and so on, with a date column or one sheet per"
     ' date. If your headings differ, say what they mean, as in --role "column B=cluster".'
 )
-
-
-class Placeholder(IntEnum):
-    """A kind of cell that may stand for a fallen fruitlet, from least to most explicit."""
-
-    MISSING = 0
-    EMPTY = 1
-    DASH = 2
-    MARK = 3
-    FALLEN_TEXT = 4
-
-
-FALLEN = frozenset(
-    {"fallen", "fell", "fell_off", "dropped", "drop", "abscised", "shed", "gone", "thinned"}
-)
-NOT_MEASURED = frozenset(
-    {"not_measured", "nm", "n.m.", "not_seen", "hidden", "missed", "skipped", "?"}
-    | {"not_recorded", "nr", "n.r.", "unknown", "unmeasured"}
-)
-PLACEHOLDERS = {
-    **dict.fromkeys(
-        ("na", "n/a", "nan", "#n/a", "null", "none", "n.a.", "missing", "not_found"),
-        Placeholder.MISSING,
-    ),
-    "": Placeholder.EMPTY,
-    **dict.fromkeys(
-        ("-", "--", "---", ".", "\N{EN DASH}", "\N{EM DASH}", "\N{MINUS SIGN}"), Placeholder.DASH
-    ),
-    **dict.fromkeys(("x", "xx", "\N{MULTIPLICATION SIGN}", "off"), Placeholder.MARK),
-}
-_DECIMAL = re.compile(r"([+-]?(?:\d{1,30}(?:[.,]\d*)?|[.,]\d+))(?:\s?mm)?", re.IGNORECASE)
-_FOOTNOTE = re.compile(r"(\d{1,2}(?:[.,]\d+)?) ?([^\d.,]\D*)")
-"""A size followed by a remark, such as an asterisk."""
-
-
-@dataclass(frozen=True, slots=True)
-class SizeCell:
-    """The content of a size cell: a diameter, a word or a placeholder."""
-
-    diameter_mm: float | None = None
-    presence: Presence | None = None
-    """The state that a word or a state column gives."""
-    placeholder: Placeholder | None = None
-
-
-def parse_size_cell(text: str, location: str) -> SizeCell:
-    """Parse a size cell; a diameter may have a decimal point or comma, and may be impossible.
-
-    Raises:
-        InputError: If the text is not a number, a known word or a placeholder. The message starts
-            with `location`.
-    """
-    token = "_".join(text.lower().split())
-    if token in PLACEHOLDERS:
-        return SizeCell(placeholder=PLACEHOLDERS[token])
-    if token in FALLEN:
-        return SizeCell(presence=Presence.FALLEN, placeholder=Placeholder.FALLEN_TEXT)
-    if token in NOT_MEASURED:
-        return SizeCell(presence=Presence.NOT_SEEN)
-    if text == UNCALCULATED:
-        raise InputError(
-            f"{location}: the formula has no computed value.",
-            "Open the workbook in a spreadsheet program and save it as .xlsx.",
-        )
-    if (number := _DECIMAL.fullmatch(text)) is None:
-        problem = f"{quote(text)} is not a diameter in mm."
-        if note := _FOOTNOTE.fullmatch(text):
-            part = f"remark {note[2][:MAX_QUOTED_CHARS]}"
-            raise ask_for_role(location, problem, part, "fallen", "unmeasured", IGNORE)
-        raise ask_for_role(
-            location, problem, f"text {text[:MAX_QUOTED_CHARS]}", "fallen", "unmeasured", "SIZE"
-        )
-    diameter_mm = float(number[1].replace(",", "."))
-    return SizeCell(diameter_mm) if diameter_mm else SizeCell(placeholder=Placeholder.MARK)
-
-
-def apply_state(size: SizeCell, text: str, location: str) -> SizeCell:
-    """Return a size cell combined with `text`, the fruitlet's state from a state column.
-
-    Raise InputError, citing `location`, if the state is unknown or contradicts the size.
-    """
-    if text not in list(Presence):
-        raise InputError(f"{location}: {text!r} is not one of {', '.join(Presence)}.")
-    if (text == Presence.SIZED) != (size.diameter_mm is not None):
-        raise InputError(
-            f"{location}: a fruit needs a size if its state is {Presence.SIZED}, and must not"
-            " have one otherwise."
-        )
-    return replace(size, presence=Presence(text))
-
-
-def parse_confidence(text: str, location: str) -> float:
-    """Parse a match confidence from 0 to 1, or raise InputError citing `location`."""
-    with suppress(ValueError):
-        if 0.0 <= (value := float(text)) <= 1.0:
-            return value
-    raise InputError(f"{location}: {text!r} is not a confidence from 0 to 1.")
 
 
 def find_any_table(sheet: Sheet) -> HeadedTable:
@@ -403,7 +315,7 @@ def is_stray_row(table: HeadedTable, row: TableRow) -> bool:
         return True
     texts = (text for name, text in row.cells.items() if _is_size_column(name))
     known = FALLEN | NOT_MEASURED | PLACEHOLDERS.keys() - {""}
-    has_entry = any(_DECIMAL.fullmatch(text) or text.lower() in known for text in texts)
+    has_entry = any(DECIMAL.fullmatch(text) or text.lower() in known for text in texts)
     # A row with only a tree or a date passes it on to the rows below.
     labels = [row.cells.get(table.column(headers) or "", "") for headers in (ROW, TREE, DATE)]
     is_label = any(is_date_like(label) or 0 < len(label.split()) <= 2 for label in labels)
@@ -417,7 +329,7 @@ def _parse_cluster(text: str) -> int | None:
 def list_label_columns(table: HeadedTable) -> list[str]:
     """Return the columns that say whose size a row holds, and how it was measured."""
     keys = (REPLICATE, ROW, TREE, CLUSTER, FRUIT, _TRAIT, () if visit_columns(table) else DATE)
-    exported = (name for name in table.columns if _is_exported(name))
+    exported = (name for name in table.columns if is_exported(name))
     return [*filter(None, map(table.column, keys)), *find_readable_settings(table), *exported]
 
 
@@ -432,7 +344,7 @@ def describes_visit(table: HeadedTable, index: int) -> bool:
     name = table.names[index]
     if is_person(name):  # "Observer 2" may also be the heading of a second measurement.
         texts = (row.cells[name] for row in table.rows)
-        return not any(_DECIMAL.fullmatch(text) and not text.isdigit() for text in texts)
+        return not any(DECIMAL.fullmatch(text) and not text.isdigit() for text in texts)
     return is_circumstance(name, table.names)
 
 
@@ -470,11 +382,7 @@ def find_fruit_columns(table: HeadedTable) -> list[str]:
 
 def is_known_column(name: str) -> bool:
     """Return True if fieldcam reads clusters, fruitlets, dates, sizes or states from a column."""
-    return name in (*CLUSTER, *FRUIT, *DATE, *_TRAIT) or _is_size_column(name) or _is_exported(name)
-
-
-def _is_exported(name: str) -> bool:
-    return name.startswith((STATE, CERTAINTY, INSTRUMENT)) or name in (MEASURED_BY, FLAGS_COLUMN)
+    return name in (*CLUSTER, *FRUIT, *DATE, *_TRAIT) or _is_size_column(name) or is_exported(name)
 
 
 def _is_heading(names: Sequence[str]) -> bool:
@@ -545,12 +453,8 @@ class _SizeColumn:
     name: str
     fruit: str
     day: DateCell
-    state: str | None = None
-    """The column with the fruitlet's state on that visit, in a table that fieldcam exported."""
-    certainty: str | None = None
-    """The column with the certainty of the match, likewise."""
-    instrument: str | None = None
-    """The column with that visit's instrument, likewise."""
+    others: StateColumns = field(default_factory=StateColumns)
+    """Its other columns in a table that fieldcam exported."""
 
 
 def parse_cells(
@@ -653,7 +557,7 @@ def _detect_layout(
     if fruit_columns := find_fruit_columns(table):
         return partial(_cluster_layout, table, fruit_columns)
     columns = [*DIAMETER, *list_size_columns(table)]
-    return partial(_long_layout, table, _require_column(table, columns))
+    return partial(_long_layout, table, _require_column(table, columns), find_long_columns(table))
 
 
 def _cluster_layout(
@@ -665,12 +569,13 @@ def _cluster_layout(
         yield _SizeColumn(column, normalize_fruit_name(column), day)
 
 
-def _long_layout(table: HeadedTable, diameter: str, row: TableRow) -> Iterator[_SizeColumn]:
+def _long_layout(
+    table: HeadedTable, diameter: str, others: StateColumns, row: TableRow
+) -> Iterator[_SizeColumn]:
     """Yield the size column of the layout with a row for each fruitlet and visit."""
     fruit = table.column(FRUIT)
-    yield _SizeColumn(
-        diameter, normalize_fruit_name(row.name(fruit)) if fruit else "", _get_row_date(table, row)
-    )
+    name = normalize_fruit_name(row.name(fruit)) if fruit else ""
+    yield _SizeColumn(diameter, name, _get_row_date(table, row), others)
 
 
 def _wide_layout(
@@ -680,23 +585,15 @@ def _wide_layout(
 
     `fruit` is the column with the fruitlets' names, or None if they have none.
     """
-    states = _columns_with_prefix(table, STATE)
-    certainties = _columns_with_prefix(table, CERTAINTY)
-    instruments = _columns_with_prefix(table, INSTRUMENT)
+    has_states = any(name.startswith(STATE) for name in table.columns)
     name = normalize_fruit_name(row.name(fruit)) if fruit else ""
     has_entries = any(row.cells[column] for column in days)
     if fruit and not name and has_entries:
         raise InputError(f"{row.location}: the fruit has no name.")
     for column, day in days.items():
-        state = states.get(day.text)
-        if (name or has_entries) and (not states or (state and row.cells[state])):
-            certainty, instrument = certainties.get(day.text), instruments.get(day.text)
-            yield _SizeColumn(column, name, day, state, certainty, instrument)
-
-
-def _columns_with_prefix(table: HeadedTable, prefix: str) -> dict[str, str]:
-    names = (name for name in table.columns if name.startswith(prefix))
-    return {name.removeprefix(prefix): name for name in names}
+        others = find_wide_columns(table, day.text)
+        if (name or has_entries) and (not has_states or row.cells.get(others.state or "")):
+            yield _SizeColumn(column, name, day, others)
 
 
 def _parse_size(
@@ -706,7 +603,7 @@ def _parse_size(
     text = row.cells[column.name]
     location = row.cell_location(column.name)
     meaning = roles.get(f"text {text[:MAX_QUOTED_CHARS]}") or text
-    if note := _FOOTNOTE.fullmatch(meaning):
+    if note := FOOTNOTE.fullmatch(meaning):
         role = roles.get(f"remark {note[2][:MAX_QUOTED_CHARS]}") or meaning
         meaning = note[1] if role == IGNORE else role
     formats = table.sheet.formats.get((row.number, row.columns[column.name]), ())
@@ -717,12 +614,7 @@ def _parse_size(
     size = parse_size_cell(meaning, location)
     if size.diameter_mm is not None and (unit := _OTHER_UNIT.search(column.name)):
         size = replace(size, diameter_mm=round(size.diameter_mm * UNITS[unit[1]], 3))
-    if column.state:
-        size = apply_state(size, row.cells[column.state], row.cell_location(column.state))
-    if column.certainty and row.cells[column.certainty]:
-        certainty = row.cells[column.certainty], row.cell_location(column.certainty)
-        return text, size, parse_confidence(*certainty)
-    return text, size, 1.0
+    return text, *column.others.apply(size, row)
 
 
 def _make_cell(
@@ -738,7 +630,7 @@ def _make_cell(
     """Combine a parsed size with its location, fruitlet, date and measuring instrument."""
     location = row.cell_location(column.name)
     address = (row.number, row.columns[column.name])
-    source = parse_instrument(row.cells[column.instrument] if column.instrument else instrument)
+    source = parse_instrument(row.cells.get(column.others.instrument or "", instrument))
     return CaliperCell(
         location, address, tree, cluster, column.fruit, column.day, text, size, source, certainty
     )

@@ -16,7 +16,7 @@ from dataclasses import replace
 from datetime import date
 
 from fieldcam.formats.spreadsheets.blanks import StatedBlock
-from fieldcam.formats.spreadsheets.layouts import Placeholder
+from fieldcam.formats.spreadsheets.cells import Placeholder
 from fieldcam.formats.spreadsheets.sizes import FruitOnDay
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource

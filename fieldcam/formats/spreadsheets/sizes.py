@@ -7,8 +7,9 @@ from statistics import median
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.cells import Placeholder
 from fieldcam.formats.spreadsheets.dates import Calendar
-from fieldcam.formats.spreadsheets.layouts import CaliperCell, Placeholder
+from fieldcam.formats.spreadsheets.layouts import CaliperCell
 from fieldcam.formats.spreadsheets.sheets import Problems
 from fieldcam.formats.spreadsheets.trees import RowSettings, name_trees
 from fieldcam.types import Presence, SizeSource, Tree

@@ -1,12 +1,15 @@
 """The data of stored blocks for export, with all corrections applied."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from contextlib import suppress
 from dataclasses import replace
+from datetime import date
 
 from fieldcam.errors import CorruptResultError, InputError
 from fieldcam.formats.reviewed import ReviewedCapture
-from fieldcam.season.queries.forecast import forecast_block
+from fieldcam.formats.spreadsheets.exports import ASSUMED, FATE_COLUMN, MATCHED_BY, SIZE_ORDER
+from fieldcam.report.wide_table import TREE_COLUMNS, StatedDays, describe_tree, format_assumed
+from fieldcam.season.queries.forecast import build_source, forecast_block, load_clusters
 from fieldcam.storage.journal.season import Capture
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.tables import (
@@ -16,8 +19,9 @@ from fieldcam.storage.store.tables import (
     build_correction_rows,
     build_detection_rows,
     build_fruitlet_rows,
+    locate_row,
 )
-from fieldcam.types import Action, Presence
+from fieldcam.types import Action, BlockRecord, FruitletRecord, Presence, Sighting
 from fieldcam.types.fruitlet_lists import FruitletList
 
 FRUITLET_COLUMNS = (
@@ -36,21 +40,64 @@ CAPTURE_COLUMNS, CORRECTION_COLUMNS = (
     for table in ("captures", "corrections")
 )
 """The columns of the SQL tables, under the name that caliper tables give to a tag."""
-FATE_COLUMNS = (*(name for name in TABLES["fruitlets"] if name != "block_id"), "predicted_fate")
+FATE_COLUMNS = (
+    *(name for name in TABLES["fruitlets"] if name != "block_id"),
+    *(FATE_COLUMN, ASSUMED, MATCHED_BY, *TREE_COLUMNS),
+)
+
+
+def load_measurements(season: StoredSeason) -> tuple[BlockRecord, StatedDays]:
+    """Return the measurements from which all of a block's treatments are forecast."""
+    whole = build_source(season, load_clusters(season)).record
+    fruitlets: list[FruitletRecord] = []
+    stated: dict[tuple[int, str], Set[date]] = {}
+    for treatment in (group.treatment for group in season.groups):
+        source = build_source(season, load_clusters(season, treatment=treatment), treatment)
+        fruitlets += source.read().block.fruitlets
+        if source.listed and not source.assumptions.answers:
+            stated |= {(k.tag_id, k.fruitlet): k.sightings.keys() for k in source.record.fruitlets}
+            # The forecast asks whether a cluster without any entry was skipped or has no fruit.
+            for tag_id in sorted(source.listed.difference(*source.record.visited.values())):
+                unseen = dict.fromkeys(whole.visits[:1], Sighting(Presence.NOT_SEEN))
+                if not any(k.tag_id == tag_id for k in source.record.fruitlets):
+                    fruitlets.append(FruitletRecord(tag_id, "1", unseen))
+                    stated[tag_id, "1"] = set()
+    return replace(whole, fruitlets=tuple(fruitlets)), stated
 
 
 def iter_fate_rows(season: StoredSeason) -> Iterator[Row]:
-    """Yield the rows of the SQL table `fruitlets`, with each fruitlet's latest predicted fate."""
+    """Yield the rows of the SQL table `fruitlets`, with each fruitlet's latest predicted fate.
+
+    They also get what else a forecast needs, including the clusters of an imported table that were
+    listed without being measured.
+    """
     fates = {}
     for group in season.groups:
         with suppress(InputError):  # Without a forecast, the fates are unknown.
             for predicted in forecast_block(season, group=group).fruitlets:
                 fruitlet = predicted.fruitlet
                 fates[fruitlet.tag_id, fruitlet.fruitlet] = predicted.state.value
-    for tag_id in season.clusters:
-        for row in build_fruitlet_rows(season, tag_id):
-            fate = fates.get((tag_id, str(row["found_as"] or row["fruit"])))
-            yield {name: row.get(name) for name in FATE_COLUMNS} | {"predicted_fate": fate}
+    record, stated = load_measurements(season)
+    rows = [row for tag_id in season.clusters for row in build_fruitlet_rows(season, tag_id)]
+    for row in (*rows, *_iter_unmeasured_rows(season, record, stated)):
+        tag_id, fruit, day = int(str(row["tag"])), str(row["fruit"]), str(row["date"])
+        row |= describe_tree(record.get_tree(tag_id))
+        row[FATE_COLUMN] = fates.get((tag_id, str(row.get("found_as") or fruit)))
+        row[ASSUMED] = format_assumed(stated, tag_id, fruit, date.fromisoformat(day)) or None
+        row[MATCHED_BY] = None if record.is_numbered else SIZE_ORDER
+        yield {name: row.get(name) for name in FATE_COLUMNS}
+
+
+def _iter_unmeasured_rows(
+    season: StoredSeason, record: BlockRecord, stated: StatedDays
+) -> Iterator[Row]:
+    """Yield the rows of the imported clusters that have no list, and would seem to be blank."""
+    for fruitlet in record.fruitlets:
+        tag_id = fruitlet.tag_id
+        for day, seen in fruitlet.seen_on if (tag_id, fruitlet.fruitlet) in stated else ():
+            if seen.diameter_mm is None and day not in season.load_lists(tag_id).by_day:
+                labels = {"cluster": record.get_cluster(tag_id), "fruit": fruitlet.fruitlet}
+                yield locate_row(season, day, tag_id) | labels | {"state": seen.presence.value}
 
 
 def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:

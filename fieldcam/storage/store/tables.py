@@ -74,7 +74,7 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     names = season.get_fruit_names(tag_id)
     for day, scan_list in season.load_lists(tag_id).by_day.items():
         for row in scan_list.fruitlets:
-            yield _locate(season, day, tag_id) | {
+            yield locate_row(season, day, tag_id) | {
                 "number": row.number,
                 "state": row.presence.value,
                 "diameter_mm": row.diameter_mm,
@@ -101,7 +101,7 @@ def build_detection_rows(
     view = season.load_view(capture)
     numbers = listed.numbers
     for fruitlet in view.result.fruitlets:
-        yield _locate(season, capture.day, capture.tag_id) | {
+        yield locate_row(season, capture.day, capture.tag_id) | {
             "view": capture.taken.view,
             "number": numbers.get(DetectionRef(capture.id, fruitlet.id)),
             "diameter_mm": round_optional(fruitlet.diameter_mm, 3),
@@ -122,7 +122,7 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
     """Return a capture's row. The columns that are unknown are left out."""
     taken = capture.taken
     result = capture.result
-    row: Row = _locate(season, capture.day, capture.tag_id) | msgspec.to_builtins(taken.exposure)
+    row: Row = locate_row(season, capture.day, capture.tag_id) | msgspec.to_builtins(taken.exposure)
     row |= {
         "view": taken.view,
         "taken_at": taken.exposure.taken_at.isoformat(),
@@ -162,7 +162,7 @@ def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
     for correction in season.iter_corrections():
         event = correction.statement.event
         entry = correction.statement.entry
-        yield _locate(season, correction.day, correction.tag_id) | {
+        yield locate_row(season, correction.day, correction.tag_id) | {
             "at": entry.moment.at.isoformat(),
             "operator": entry.operator or None,
             "reason": entry.reason or None,
@@ -173,7 +173,7 @@ def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
 
 
 def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
-    row = _locate(season, visit.day, None)
+    row = locate_row(season, visit.day, None)
     del row["tree"], row["tag"], row["treatment"], row["replicate"]
     return row | {
         "clusters": season.count_known_scans(visit.day),
@@ -182,7 +182,8 @@ def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
     }
 
 
-def _locate(season: StoredSeason, day: date, tag_id: int | None) -> Row:
+def locate_row(season: StoredSeason, day: date, tag_id: int | None) -> Row:
+    """Return the columns that say which block, day, tree and tag a row is about."""
     block = season.block
     tree = season.get_tree(None if tag_id is None else season.tree_of.get(tag_id))
     return {
@@ -293,7 +294,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
 def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[Capture]) -> str:
     lists = None
     if tag_id is not None:
-        place = _locate(season, date.min, tag_id), season.cluster_of.get(tag_id)
+        place = locate_row(season, date.min, tag_id), season.cluster_of.get(tag_id)
         lists = (
             dump_json(season.load_lists(tag_id).stored),
             place,

@@ -111,12 +111,12 @@ def export_wide(out: Path, /, *, block: OneBlock = None, data: DataFolder = None
     """
     from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.report.wide_table import format_wide_table
-    from fieldcam.season.queries.forecast import build_record, load_clusters
+    from fieldcam.season.queries.export import load_measurements
 
     check_new_target(out, ".csv", CSV_REASON)
     season = _load_measured_season(block, data)
-    record = build_record(season, load_clusters(season))
-    write_target(out, format_wide_table(record).encode())
+    record, stated = load_measurements(season)
+    write_target(out, format_wide_table(record, stated).encode())
     narrate(
         f"Wrote {format_count(len(record.fruitlets), 'fruitlet')} of block {record.name} to"
         f" {out}. Read it with `fieldcam forecast {out}`."
