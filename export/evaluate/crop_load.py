@@ -7,7 +7,8 @@ from export.data.render_sweeps import DAYS
 from export.evaluate.common import to_visit_date
 from export.evaluate.pass_scores import PassedCluster, estimate_ratio
 from fieldcam.errors import InputError
-from fieldcam.growth.forecast import Forecast, FruitletForecast, compute_forecast
+from fieldcam.growth.fates import FruitletForecast
+from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 

@@ -10,12 +10,10 @@ bootstrap resample, the confidence intervals. Those are then widened for the var
 """
 
 import math
-from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
-from enum import StrEnum
 from functools import cached_property, partial
 from statistics import median
 
@@ -27,11 +25,18 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions,
 from fieldcam.growth.bootstrap import Interval, interval90, unite_intervals, widen_to_one_cluster
 from fieldcam.growth.counts import CountCheck
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
-from fieldcam.growth.intervals import FruitletInterval, summarize_interval
+from fieldcam.growth.fates import (
+    Counts,
+    FruitletForecast,
+    FruitletState,
+    UncertainMatch,
+    count_states,
+    find_uncertain_matches,
+    predict_fruitlets,
+)
+from fieldcam.growth.intervals import explain_no_growth, summarize_interval
 from fieldcam.growth.rates import (
-    MAX_MM_PER_DAY,
     REFERENCE_COUNT,
-    FlaggedSize,
     Growth,
     GrowthFlag,
 )
@@ -39,13 +44,13 @@ from fieldcam.growth.reference import (
     Reference,
     list_plausible_rules,
 )
-from fieldcam.growth.sample import UNSEEN_FACTORS, Sample
+from fieldcam.growth.sample import Sample
 from fieldcam.growth.tally import (
     Tally,
     UnratedFruitlets,
 )
 from fieldcam.growth.tree_variation import SampledCluster, count_trees, draw_tree_errors
-from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
+from fieldcam.growth.typos import Typo, exclude_suspect_sizes
 from fieldcam.growth.unmeasured import (
     exclude_bare_trees,
     find_passed_over,
@@ -60,7 +65,7 @@ from fieldcam.growth.visits import (
     select_baseline,
     select_interval,
 )
-from fieldcam.types import BlockRecord, Floats, FruitletRecord
+from fieldcam.types import BlockRecord, Floats
 
 SIZE_ORDER_FACTORS = (1.0, 1.3)
 """The range of the true crop load, relative to the forecast from fruitlets matched by size order.
@@ -70,68 +75,6 @@ in three simulations, and is higher the worse that size predicts a fruitlet's fa
 """
 USUAL_SIZE_ORDER_FACTOR = 1.1
 """The median of those simulations."""
-
-
-class FruitletState(StrEnum):
-    """The model's classification of a fruitlet."""
-
-    PERSIST = "persist"
-    ABSCISE = "abscise"
-    """Still on the tree but predicted to drop."""
-    FALLEN = "fallen"
-    NOT_SEEN = "not_seen"
-    """It is not known to have fallen, and its growth rate or the reference is unknown."""
-    NEW = "new"
-    """Its cluster was not part of the baseline visit, so it is not counted."""
-
-
-@dataclass(frozen=True, slots=True)
-class FruitletForecast:
-    """The prediction for one fruitlet."""
-
-    fruitlet: FruitletRecord
-    growth: Growth | None
-    """None unless its rate counts."""
-    flagged: tuple[FlaggedSize, ...]
-    """The reasons to distrust its growth."""
-    state: FruitletState
-    persistence: float | None
-    """The probability that it persists, which is 0 or 1 if it has a rate.
-
-    None without a reference, or if its cluster is left out because no camera scanned it.
-    """
-
-    @property
-    def flags(self) -> tuple[GrowthFlag, ...]:
-        """The kinds of those reasons."""
-        return tuple(size.flag for size in self.flagged)
-
-    @property
-    def rate_mm_per_day(self) -> float | None:
-        """The growth rate, or None if it has no valid one."""
-        return None if self.growth is None else self.growth.rate_mm_per_day
-
-
-@dataclass(frozen=True, slots=True)
-class Counts:
-    """The numbers of a block's, tree's or cluster's initial fruitlets in each state."""
-
-    initial: int
-    persist: int
-    abscise: int
-    """Includes the fallen fruitlets."""
-    fallen: int
-    not_seen: int
-
-
-def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
-    """Count fruitlets by state, excluding new ones."""
-    states = Counter(fruitlet.state for fruitlet in fruitlets)
-    fallen = states[FruitletState.FALLEN]
-    not_seen = states[FruitletState.NOT_SEEN]
-    abscise = states[FruitletState.ABSCISE] + fallen
-    initial = states[FruitletState.PERSIST] + abscise + not_seen
-    return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
 @dataclass(frozen=True, eq=False)
@@ -166,6 +109,11 @@ class Forecast:
     def counts(self) -> Counts:
         """The numbers of initial fruitlets in each state."""
         return count_states(self.fruitlets)
+
+    @property
+    def uncertain_matches(self) -> tuple[UncertainMatch, ...]:
+        """The fruitlets that may be mismatched between visits, least certain first."""
+        return find_uncertain_matches(self.fruitlets, self.block.tree_of)
 
     @property
     def growth(self) -> Sequence[Growth]:
@@ -472,12 +420,12 @@ def compute_forecast(
         baseline, before, after = (
             extend_visit(block, visit) for visit in (baseline, before, after)
         )
-    block, typos, trees, suspect = _exclude_suspect_sizes(block, before, after, assumptions)
+    block, typos, trees, suspect = exclude_suspect_sizes(block, before, after, assumptions)
     summary = summarize_interval(block, before, after)
     flags = {flagged.flag for interval in summary for flagged in interval.flags}
     # A forecast without any rate has no figures, but it lists the matches that a person can settle.
     if GrowthFlag.MATCH not in flags and not any(interval.growth for interval in summary):
-        raise InputError(_explain_no_growth(block, summary, before, after))
+        raise InputError(explain_no_growth(block, summary, before, after))
     sample = Sample(summary, block, baseline, after)
     unseen = _choose_unseen(sample, assumptions)
     # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
@@ -502,7 +450,7 @@ def compute_forecast(
         after,
         plan,
         reference,
-        _predict_fruitlets(summary, sample, baseline, reference, unseen.chosen),
+        predict_fruitlets(summary, sample, baseline, reference, unseen.chosen),
         tuple(choice for choice in all_choices if choice.count),
         tuple(typos),
         tuple(trees),
@@ -515,23 +463,6 @@ def compute_forecast(
     )
 
 
-def _exclude_suspect_sizes(
-    block: BlockRecord, start: BlockVisit, end: BlockVisit, assumptions: Assumptions
-) -> tuple[BlockRecord, list[Typo], list[str], Choice]:
-    """Return the block without its wrong sizes, then the typos and trees that were excluded."""
-    trees = find_suspect_trees(block, start, end)
-    on_trees = [size for sizes in trees.values() for size in sizes]
-    typos = find_typos(exclude_sizes(block, on_trees), start, end)
-    possible = len(on_trees) + sum(not typo.is_certain for typo in typos)
-    choice = assumptions.choose([Assumption.SUSPECT_EXCLUDE, Assumption.SUSPECT_KEEP], possible)
-    if choice.chosen is Assumption.SUSPECT_KEEP:
-        trees = {}
-        on_trees = []
-        typos = [typo for typo in typos if typo.is_certain]
-    cleaned = exclude_sizes(block, [*on_trees, *(typo.size for typo in typos)])
-    return cleaned, typos, sorted(trees), choice
-
-
 def _choose_unseen(sample: Sample, assumptions: Assumptions) -> Choice:
     """Choose how often fruitlets persist that a visit with calipers failed to find."""
     count = int(np.count_nonzero(sample.missed_visits))
@@ -539,85 +470,3 @@ def _choose_unseen(sample: Sample, assumptions: Assumptions) -> Choice:
     if sample.later_source.is_camera or Question.UNSEEN in assumptions.settled:
         count = 0
     return assumptions.choose(plausible, count)
-
-
-def _predict_fruitlets(
-    summary: Sequence[FruitletInterval],
-    sample: Sample,
-    baseline: BlockVisit,
-    reference: Reference | None,
-    unseen: Assumption,
-) -> tuple[FruitletForecast, ...]:
-    """Classify the fruitlets by their measured rates, keeping the order of `summary`."""
-    persistence: dict[int, float] = {}
-    if reference is not None:
-        (probabilities,) = sample.estimate_persistence(
-            sample.rates[None] > reference.cutoff_mm_per_day,
-            np.ones((1, len(summary))),
-            np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
-        ).tolist()
-        persistence = dict(zip(map(id, sample.fruitlets), probabilities, strict=True))
-    fruitlets = []
-    for interval in summary:
-        is_left_out = sample.weight_of.get(interval.fruitlet.tag_id) == 0
-        probability = None if is_left_out else persistence.get(id(interval))
-        if interval.fruitlet.tag_id not in baseline.clusters:
-            state = FruitletState.NEW
-        elif interval.growth is not None and probability is not None:
-            state = FruitletState.PERSIST if probability else FruitletState.ABSCISE
-        else:
-            state = FruitletState.FALLEN if interval.has_fallen else FruitletState.NOT_SEEN
-        fruitlets.append(
-            FruitletForecast(interval.fruitlet, interval.growth, interval.flags, state, probability)
-        )
-    return tuple(fruitlets)
-
-
-def _explain_no_growth(
-    block: BlockRecord, summary: Sequence[FruitletInterval], start: BlockVisit, end: BlockVisit
-) -> str:
-    """Return an error message on why no fruitlet has a usable rate between two visits."""
-    if any(interval.flags for interval in summary):
-        return (
-            f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
-            f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
-            " dates are right."
-        )
-    fallen = sum(interval.has_fallen for interval in summary)
-    all_fell = f"all {fallen} have dropped"
-    some = f"{fallen} of {len(summary)} have dropped, and the others have no usable size"
-    return (
-        f"No fruitlet of block {block.name} has sizes on both {start} and {end}:"
-        f" {all_fell if summary and fallen == len(summary) else some}."
-    )
-
-
-@dataclass(frozen=True, slots=True)
-class UncertainMatch:
-    """A fruitlet whose match with earlier visits is uncertain."""
-
-    tag_id: int
-    tree: str | None
-    fruitlet: str
-    certainty: float
-    """The confidence of the weakest link between its two sizes, from 0 to 1."""
-    day: date
-    """The date of that visit."""
-
-    @property
-    def rank(self) -> tuple[float, int, str]:
-        """A sort key that puts the least certain match first."""
-        return self.certainty, self.tag_id, self.fruitlet
-
-
-def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
-    """List the fruitlets that may be mismatched between visits, least certain first."""
-    matches = []
-    for fruitlet in forecast.fruitlets:
-        tag_id = fruitlet.fruitlet.tag_id
-        tree = forecast.block.tree_of.get(tag_id)
-        for flagged in fruitlet.flagged:
-            if flagged.flag is GrowthFlag.MATCH:
-                name = fruitlet.fruitlet.fruitlet
-                matches.append(UncertainMatch(tag_id, tree, name, flagged.value, flagged.day))
-    return tuple(sorted(matches, key=lambda match: match.rank))

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fieldcam.growth.rates import (
+    MAX_MM_PER_DAY,
     FlaggedSize,
     Growth,
     JudgedGrowth,
@@ -92,3 +93,22 @@ def visits_between(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> Se
         return start, end
     middle = (visit for visit in group_visits(block) if start.first < visit.first < end.first)
     return start, *middle, end
+
+
+def explain_no_growth(
+    block: BlockRecord, summary: Sequence[FruitletInterval], start: BlockVisit, end: BlockVisit
+) -> str:
+    """Return an error message on why no fruitlet has a usable rate between two visits."""
+    if any(interval.flags for interval in summary):
+        return (
+            f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
+            f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
+            " dates are right."
+        )
+    fallen = sum(interval.has_fallen for interval in summary)
+    all_fell = f"all {fallen} have dropped"
+    some = f"{fallen} of {len(summary)} have dropped, and the others have no usable size"
+    return (
+        f"No fruitlet of block {block.name} has sizes on both {start} and {end}:"
+        f" {all_fell if summary and fallen == len(summary) else some}."
+    )

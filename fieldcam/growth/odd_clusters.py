@@ -3,7 +3,8 @@
 from collections.abc import Iterator, Sequence
 from statistics import median
 
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
+from fieldcam.growth.fates import FruitletForecast, FruitletState
+from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.intervals import visits_between
 from fieldcam.growth.rates import GrowthFlag, find_endpoints, is_present
 from fieldcam.growth.visits import group_visits

@@ -15,7 +15,8 @@ from statistics import fmean, median, median_low
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
+from fieldcam.growth.fates import FruitletState
+from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.odd_clusters import check_clusters, find_odd_clusters
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.recommendation import (

@@ -7,7 +7,8 @@ from scipy.special import gammaincinv
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.forecast import Counts, Forecast, count_states
+from fieldcam.growth.fates import Counts, count_states
+from fieldcam.growth.forecast import Forecast
 
 DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.

@@ -15,6 +15,7 @@ from datetime import date
 
 import numpy as np
 
+from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
 from fieldcam.growth.rates import (
     MAX_MM_PER_DAY,
     MIN_MATCH_CONFIDENCE,
@@ -216,3 +217,20 @@ def relabel_typo(typo: Typo, block: BlockRecord) -> Typo:
     cluster = block.get_cluster(size.tag_id)
     place = f"{size.day}, tree {block.tree_of.get(size.tag_id, '?')} cluster {cluster}"
     return replace(typo, size=replace(size, tag_id=cluster), location=typo.location or place)
+
+
+def exclude_suspect_sizes(
+    block: BlockRecord, start: BlockVisit, end: BlockVisit, assumptions: Assumptions
+) -> tuple[BlockRecord, list[Typo], list[str], Choice]:
+    """Return the block without its wrong sizes, then the typos and trees that were excluded."""
+    trees = find_suspect_trees(block, start, end)
+    on_trees = [size for sizes in trees.values() for size in sizes]
+    typos = find_typos(exclude_sizes(block, on_trees), start, end)
+    possible = len(on_trees) + sum(not typo.is_certain for typo in typos)
+    choice = assumptions.choose([Assumption.SUSPECT_EXCLUDE, Assumption.SUSPECT_KEEP], possible)
+    if choice.chosen is Assumption.SUSPECT_KEEP:
+        trees = {}
+        on_trees = []
+        typos = [typo for typo in typos if typo.is_certain]
+    cleaned = exclude_sizes(block, [*on_trees, *(typo.size for typo in typos)])
+    return cleaned, typos, sorted(trees), choice

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 
 from fieldcam._util.text import format_count, format_day, format_optional
-from fieldcam.growth.forecast import UncertainMatch
+from fieldcam.growth.fates import UncertainMatch
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.page import (

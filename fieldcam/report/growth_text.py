@@ -14,7 +14,8 @@ from fieldcam.growth import odd_clusters
 from fieldcam.growth.assumptions import Assumption, Question
 from fieldcam.growth.counts import DIFFERENCE_SE, MAX_FALSE, MAX_MISSED, CountCheck
 from fieldcam.growth.crop import CropForecast
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
+from fieldcam.growth.fates import FruitletForecast, FruitletState
+from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.rates import (
     CUTOFF_FRACTION,
     MIN_MATCH_CONFIDENCE,

@@ -18,7 +18,7 @@ import numpy as np
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import FruitletState
+from fieldcam.growth.fates import FruitletState
 from fieldcam.report.names import shorten_names
 from fieldcam.report.page import Html
 from fieldcam.report.summary import ForecastSummary, GrowthRates

@@ -19,15 +19,14 @@ from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.forecast import (
+from fieldcam.growth.fates import (
     Counts,
-    Forecast,
     FruitletForecast,
     FruitletState,
     UncertainMatch,
     count_states,
-    find_uncertain_matches,
 )
+from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.intervals import visits_between
 from fieldcam.growth.recommendation import CropEvidence, Recommendation, RecommendationCode
 from fieldcam.growth.reference import Reference
@@ -338,7 +337,7 @@ def summarize_forecast(
         trees=tuple(trees),
         clusters=tuple(_summarize_clusters(forecast, strips or {})),
         fruitlets=forecast.fruitlets,
-        uncertain_matches=find_uncertain_matches(forecast),
+        uncertain_matches=forecast.uncertain_matches,
     )
 
 

@@ -33,7 +33,8 @@ from export.common import open_process_pool
 from export.simulator.plan import BlockPlan, Variety
 from fieldcam.growth.assumptions import Question
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import FruitletState, compute_forecast
+from fieldcam.growth.fates import FruitletState
+from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.types import BlockRecord, ClusterCount, Presence, Sighting, SizeSource

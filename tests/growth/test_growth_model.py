@@ -20,12 +20,8 @@ from support.factories.blocks import (
 from export.simulator.plan import BlockPlan
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, trunk_cm2
-from fieldcam.growth.forecast import (
-    Forecast,
-    FruitletState,
-    compute_forecast,
-    find_uncertain_matches,
-)
+from fieldcam.growth.fates import FruitletState
+from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.rates import GrowthFlag, find_flagged_sizes
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
@@ -330,7 +326,7 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     flags = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
     assert flags["fast"] == (GrowthFlag.MATCH,)
     assert set(flags.values()) == {(), (GrowthFlag.MATCH,)}
-    (match,) = find_uncertain_matches(found)
+    (match,) = found.uncertain_matches
     assert (match.tag_id, match.fruitlet, match.certainty, match.day) == (2, "fast", 0.53, on(4))
 
 
@@ -354,7 +350,7 @@ def test_scanning_again_the_next_day_does_not_hide_an_uncertain_match(day_4: Kno
     again = with_match_confidence(made_fruitlet(99, "1", {0: 8.0, 4: day_4, 5: 12.0}), 4, 0.0)
     found = compute_forecast(made_block([*others, again], SizeSource.CAMERA))
     assert found.by_tag[99][0].growth is None
-    assert [(each.tag_id, each.day) for each in find_uncertain_matches(found)] == [(99, on(4))]
+    assert [(each.tag_id, each.day) for each in found.uncertain_matches] == [(99, on(4))]
 
 
 def test_an_uncertain_match_before_the_interval_costs_no_rate() -> None:

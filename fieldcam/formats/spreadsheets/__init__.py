@@ -1,5 +1,5 @@
 """Growers' spreadsheets: caliper tables and routes, in whatever layout they come.
 
-Read `calipers.py` first. `layouts.py` claims the cells that it understands, and `ledger.py` lists
-the others.
+Read `calipers.py` first. `detection.py` finds a table, `layouts.py` parses its cells, `ledger.py`
+lists the others, and `blanks.py` settles what the empty ones mean.
 """

@@ -4,82 +4,54 @@ Only the labels, dates, sizes and marks of docs/reference/file-formats.md are un
 reports everything else, and every assumption is reported in a note. Ambiguous input is rejected.
 """
 
-import re
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
-from itertools import pairwise, product
 from pathlib import Path
 from types import MappingProxyType
 from typing import Self
 
-from fieldcam._util.limits import MAX_DATES, MAX_FRUITS, MAX_SIZES
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
-from fieldcam.formats.spreadsheets.blank_sheet import LEGEND
+from fieldcam.formats.spreadsheets.accounting import (
+    Ledgers,
+    account_for,
+    drop_rows,
+    leave_out_other_rows,
+)
 from fieldcam.formats.spreadsheets.blanks import StatedBlock
-from fieldcam.formats.spreadsheets.cells import FALLEN, parse_size_cell
+from fieldcam.formats.spreadsheets.cells import FALLEN
+from fieldcam.formats.spreadsheets.columns import (
+    visit_columns,
+)
 from fieldcam.formats.spreadsheets.dates import (
     Calendar,
     DateCell,
-    count_days,
-    is_date_like,
-    may_be_same_day,
     parse_dates,
-    strip_time,
 )
-from fieldcam.formats.spreadsheets.exports import is_matched_by_size, list_exported_columns
-from fieldcam.formats.spreadsheets.forms import is_entry_time, is_other_event
-from fieldcam.formats.spreadsheets.groups import is_group_heading, split_groups
-from fieldcam.formats.spreadsheets.headers import (
-    REPLICATE,
-    ROW,
-    TREE,
-    HeadedTable,
-    TableRow,
-    column_names,
-    is_unit,
-)
-from fieldcam.formats.spreadsheets.layouts import (
-    CLUSTER,
-    DATE,
-    FRUIT,
-    LAYOUTS_HINT,
-    TAG,
-    CaliperCell,
-    describes_visit,
-    find_any_table,
-    find_caliper_table,
-    find_fruit_columns,
-    find_summary_rows,
-    get_other_trait,
-    has_dates,
-    is_field_book,
-    is_stray_row,
-    list_label_columns,
-    list_size_columns,
+from fieldcam.formats.spreadsheets.detection import (
     name_fruit_by_row,
-    parse_cells,
-    visit_columns,
 )
+from fieldcam.formats.spreadsheets.exports import is_matched_by_size
+from fieldcam.formats.spreadsheets.groups import split_groups
+from fieldcam.formats.spreadsheets.headers import (
+    HeadedTable,
+)
+from fieldcam.formats.spreadsheets.layouts import CaliperCell, parse_cells
 from fieldcam.formats.spreadsheets.ledger import (
     FRUIT_NUMBERS,
     IGNORE,
-    NOT_READ,
     Ledger,
     Omission,
     Roles,
-    ask_for_role,
-    name_column,
-    name_position,
 )
-from fieldcam.formats.spreadsheets.patterns import RowPatterns, SizeLabels
 from fieldcam.formats.spreadsheets.readers import read_sheets
 from fieldcam.formats.spreadsheets.readings import check_fruit_numbers, list_readings
 from fieldcam.formats.spreadsheets.record import build_record
-from fieldcam.formats.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems, check_limit, quote
+from fieldcam.formats.spreadsheets.rows import is_stray_row
+from fieldcam.formats.spreadsheets.sheets import MAX_PER_PART, Problems
 from fieldcam.formats.spreadsheets.sizes import (
     FruitOnDay,
     check_sizes,
@@ -88,6 +60,7 @@ from fieldcam.formats.spreadsheets.sizes import (
     resolve_cells,
 )
 from fieldcam.formats.spreadsheets.summary import TableSummary, summarize_days, summarize_marks
+from fieldcam.formats.spreadsheets.tagged import ignore_beside_tags, prepare_for_trial
 from fieldcam.formats.spreadsheets.trees import find_readable_settings, read_settings
 from fieldcam.formats.spreadsheets.typos import format_typo
 from fieldcam.formats.spreadsheets.unnamed import (
@@ -96,19 +69,11 @@ from fieldcam.formats.spreadsheets.unnamed import (
     name_by_size_rank,
     set_aside_unranked,
 )
+from fieldcam.formats.spreadsheets.workbooks import find_tables
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.typos import find_season_typos, relabel_typo
 from fieldcam.types import BlockRecord, Group, Setting
 from fieldcam.types.stored_lists import compute_digest
-
-_REMARK_IN_LABEL = re.compile(r"[(*?=]")
-_FIELD_BOOK_FIELD = re.compile(
-    r"value|person|collector|location|geo_coordinates|number|rep|device_name|attached_\w+"
-)
-_PARENT_COLUMNS = ("_parent_index", "parent_key", "parentglobalid")
-"""What links a form's repeat group to its submissions, in KoboToolbox, ODK and Survey123."""
-Ledgers = Mapping[str | None, Ledger]
-"""The ledger of each sheet, by its title."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,8 +177,8 @@ def read_groups(
     """
     name, stem = escape_surrogates(path.name), escape_surrogates(path.stem)
     ledgers = {sheet.title: Ledger(sheet, FALLEN) for sheet in read_sheets(path)}
-    given = Roles({**_ignore_beside_tags(ledgers), **roles} if by_tag else roles)
-    tables = _find_tables(name, ledgers, given)
+    given = Roles({**ignore_beside_tags(ledgers), **roles} if by_tag else roles)
+    tables = find_tables(name, ledgers, given)
     groups = split_groups(name, tables, block, by_tag, allows_several)
     read: dict[Group, CaliperTable | InputError] = {}
     for group, selected in groups.items():
@@ -223,8 +188,8 @@ def read_groups(
         title = (block if len(groups) == 1 else None) or group.name or stem
         named = Group(title, group.block or (stem if group.treatment else title), group.treatment)
         own = {title: ledger.copy() for title, ledger in ledgers.items()}
-        _leave_out_other_rows(tables, selected, own)
-        rows = [_drop_rows(table, partial(is_stray_row, table)) for table in selected]
+        leave_out_other_rows(tables, selected, own)
+        rows = [drop_rows(table, partial(is_stray_row, table)) for table in selected]
         try:
             table = _read_group(name, named, rows, own, dates, given, assumptions, by_tag, notes)
             where = [(k.sheet.title, k.rows[0].number) for k in rows if k.rows]
@@ -279,7 +244,7 @@ def _read_group(
             notes.append(note)
             settings.update({} if by_tag else read_settings(table, find_readable_settings(table)))
         with problems.collect():
-            cells += _account_for(table, parsed, ledgers[table.sheet.title], given, questions)
+            cells += account_for(table, parsed, ledgers[table.sheet.title], given, questions)
     read_mm = Counter(cell.size.diameter_mm for cell in cells)
     for title in [title for title in ledgers if all(title != k.sheet.title for k in tables)]:
         questions.add(*ledgers[title].close_sheet(read_mm))
@@ -299,7 +264,7 @@ def _read_group(
             "Add a column named `tag` with the number on each cluster's tag.",
         )
     if by_tag:
-        numbered, note = _prepare_for_trial(numbered)
+        numbered, note = prepare_for_trial(numbered)
         notes.append(note)
     if given.get(FRUIT_NUMBERS) == IGNORE and any(fruit.fruit for fruit in numbered):
         numbered = [replace(fruit, fruit="") for fruit in numbered]
@@ -342,271 +307,6 @@ def _read_group(
     stated = StatedBlock(record, stated.listed, assumptions, impossible)
     read = CaliperTable(stated, distinct_notes, summary, cells=tuple(named))
     return read.ignore_unread(frozenset())
-
-
-def list_parts(path: Path) -> list[str]:
-    """Return the names for `Roles` of a file's columns and sheets, or raise InputError."""
-    sheets = [sheet for sheet in read_sheets(path) if sheet.rows]
-    parts = []
-    for sheet in sheets:
-        table = find_any_table(sheet)
-        filled = {k for row in sheet.rows for k, text in enumerate(row.cells) if text}
-        parts += [name_column(table, index)[0] for index in sorted(filled)]
-    return [*dict.fromkeys(parts), *(f"sheet {sheet.title}" for sheet in sheets if sheet.title)]
-
-
-def _ignore_beside_tags(ledgers: Ledgers) -> dict[str, str]:
-    """Return the roles that ignore a table's own cluster numbers if it also has the tags."""
-    roles = {}
-    for table in (find_any_table(ledger.sheet) for ledger in ledgers.values() if ledger.sheet.rows):
-        for name, index in table.columns.items():
-            if name in CLUSTER and name not in TAG and table.column(TAG):
-                roles[name_column(table, index)[0]] = IGNORE
-    return roles
-
-
-def _expand_bare_clusters(sizes: Sequence[FruitOnDay]) -> list[FruitOnDay]:
-    """Apply a cluster's only entry of a day to all of its named fruitlets, if that has no size."""
-    entries = Counter((size.cluster, size.day) for size in sizes)
-    has_names = any(size.fruit for size in sizes)
-    expanded = []
-    for size in sizes:
-        if has_names and size.diameter_mm is None and entries[size.cluster, size.day] == 1:
-            names = {other.fruit for other in sizes if other.cluster == size.cluster} - {""}
-            expanded += [replace(size, fruit=name) for name in sorted(names) or ["1"]]
-        else:
-            expanded.append(size)
-    return expanded
-
-
-def _find_misnamed_clusters(sizes: Sequence[FruitOnDay]) -> set[int]:
-    """Return the clusters in which a name is missing, or gives way to another between visits."""
-    names: dict[int, dict[date, set[str]]] = {}
-    for size in sorted(sizes, key=lambda size: size.day):
-        names.setdefault(size.cluster, {}).setdefault(size.day, set()).add(size.fruit)
-    if all(size.fruit for size in sizes) and any(check_fruit_numbers(sizes)):
-        return set(names)
-    misnamed = {size.cluster for size in sizes if not size.fruit}
-    for cluster, by_day in names.items():
-        if any(before - after and after - before for before, after in pairwise(by_day.values())):
-            misnamed.add(cluster)
-    return misnamed
-
-
-def _prepare_for_trial(sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
-    """Return the cells without the names that cannot link visits, and a note on any such."""
-    sizes = _expand_bare_clusters(sizes)
-    misnamed = _find_misnamed_clusters(sizes)
-    cleaned = [replace(size, fruit="") if size.cluster in misnamed else size for size in sizes]
-    if cleaned == sizes:
-        return cleaned, ""
-    tags = ", ".join(map(str, sorted(misnamed)))
-    return cleaned, f"Fruit names are missing or change between visits at these tags: {tags}."
-
-
-def _find_tables(name: str, ledgers: Ledgers, roles: Roles) -> list[HeadedTable]:
-    """Return the caliper table of each sheet that has one."""
-    filled = [ledger.sheet for ledger in ledgers.values() if ledger.sheet.rows]
-    if not filled:
-        raise InputError(f"{name} is empty.")
-    found = []
-    for title, ledger in ledgers.items():
-        if roles.get(f"sheet {title}") == IGNORE:
-            ledger.leave_out(ledger.find(), f"sheet {title}", Omission.USER)
-        elif ledger.sheet.rows and (table := find_caliper_table(ledger.sheet, roles)):
-            found.append(table)
-    for table in found:
-        if (link := table.column(_PARENT_COLUMNS)) and not table.column(CLUSTER):
-            raise InputError(
-                f"{table.name} is a form's repeat group, which has no clusters or dates.",
-                f"Add the columns date, tree and cluster, and look them up by {link}. Then save"
-                " that sheet alone, as CSV.",
-            )
-    if not found:
-        top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
-        raise InputError(
-            f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
-        )
-    dated = [table for table in found if has_dates(table)] or found
-    _check_limits(name, dated)
-    return [_drop_ignored(table, ledgers[table.sheet.title], roles) for table in dated]
-
-
-def _check_limits(name: str, tables: Sequence[HeadedTable]) -> None:
-    """Raise InputError for too many dates, sizes or fruitlets, before any cell is parsed."""
-    dates: set[str] = set()
-    fruitlets: set[tuple[str | None, ...]] = set()
-    sizes = 0
-    for table in tables:
-        dates.update(visits := visit_columns(table))
-        if not visits and (column := table.column(DATE)):
-            dates.update(row.cells[column] for row in table.rows)
-        sizes += len(table.rows) * len(list_size_columns(table))
-        check_limit(name, count_days(dates, MAX_DATES), MAX_DATES, "dates")
-        check_limit(name, sizes, MAX_SIZES, "sizes")
-        labels = [key for key in table.columns if key in (*ROW, *TREE, *CLUSTER, *FRUIT)]
-        for column in find_fruit_columns(table) or [""]:
-            fruitlets.update((column, *map(row.cells.get, labels)) for row in table.rows)
-        check_limit(name, len(fruitlets), MAX_FRUITS, "fruits")
-
-
-def _leave_out_other_rows(
-    tables: Sequence[HeadedTable], selected: Sequence[HeadedTable], ledgers: Ledgers
-) -> None:
-    kept = {(table.sheet.title, row.number) for table in selected for row in table.rows}
-    for table in tables:
-        ledger = ledgers[table.sheet.title]
-        others = [row.number for row in table.rows if (table.sheet.title, row.number) not in kept]
-        # A legend beside the rows of another block is about this one too.
-        columns = set(table.columns.values())
-        cells = [cell for cell in ledger.find(others) if cell[1] in columns]
-        cells = ledger.find() if len(others) == len(table.rows) else cells
-        ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Omission.OTHER_BLOCK)
-
-
-def _drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTable:
-    """Leave out what the user wants ignored, and drop the rows that are about something else."""
-    sheet = table.sheet
-    body = {row.number for row in table.rows}
-    # The rows that the table lacks are titles of trees and dates, and repetitions of the header.
-    ledger.claim(
-        ledger.find(k.number for k in sheet.rows[table.header.stop :] if k.number not in body)
-    )
-    if roles:
-        for index in sorted({index for _, index in ledger.find()}):
-            if roles.get(*(names := name_column(table, index))) == IGNORE:
-                rows = (row.number for row in sheet.rows[table.header.start :])
-                ledger.leave_out(ledger.find(rows, index), names[0], Omission.USER)
-    ignored = set()
-    if roles:
-        for row in sheet.rows:
-            if roles.get(*(names := name_position(sheet, f"row {row.number}"))) == IGNORE:
-                ledger.leave_out(ledger.find([row.number]), names[0], Omission.USER)
-                ignored.add(row.number)
-    labels = {
-        index
-        for index, name in enumerate(table.names)
-        if name in (*ROW, *TREE, *REPLICATE, *DATE)
-        or is_group_heading(name)
-        or (index, name) == (0, "")
-    }
-    dropped = ignored | find_summary_rows(table, labels)
-    return _drop_rows(table, lambda row: row.number in dropped or get_other_trait(row))
-
-
-def _drop_rows(table: HeadedTable, is_dropped: Callable[[TableRow], object]) -> HeadedTable:
-    return replace(table, rows=tuple(row for row in table.rows if not is_dropped(row)))
-
-
-def _account_for(
-    table: HeadedTable,
-    cells: Sequence[CaliperCell],
-    ledger: Ledger,
-    roles: Roles,
-    questions: Problems,
-) -> list[CaliperCell]:
-    """Claim what was read of a table, leave out the rest, and return the cells with their codes."""
-    rows = [row.number for row in table.rows]
-    formats = table.sheet.formats
-    header = [table.sheet.rows[k].number for k in table.header]
-    columns = {table.columns[name] for name in list_size_columns(table)}
-    sized = {cell.address[1] for cell in cells} or columns
-    unused = {index for index in columns if not ledger.find(rows, index)}
-    labels = [*list_label_columns(table), *filter(is_group_heading, table.columns)]
-    labeled = {table.columns[name] for name in labels} - sized
-    ledger.claim(cell.address for cell in cells)
-    for index in labeled:  # Any label can be a name, but one may also carry a remark.
-        is_free = table.names[index] in (*FRUIT, *TREE)
-        texts = ((cell, ledger.get_text(cell)) for cell in ledger.find(rows, index))
-        ledger.claim(cell for cell, text in texts if not (is_free and _has_remark(text, ledger)))
-    for cell in ledger.find(header):
-        text = ledger.get_text(cell)
-        name = "".join(table.names[cell[1] : cell[1] + 1])
-        is_used = len(header) == 1 or is_date_like(text) or column_names([text])[0] in name
-        ledger.claim(
-            [cell] if cell[1] in sized | unused | labeled and (is_used or is_unit(text)) else []
-        )
-    exported = list_exported_columns(table)
-    ledger.claim(cell for cell in ledger.find([*header, *rows]) if cell[1] in exported)
-    ledger.marks |= {k.text.lower() for k in cells if k.text and k.size.diameter_mm is None}
-    codes = ledger.read_codes(table, roles)
-    for cell in product(rows, labeled):
-        names = formats.get(cell, frozenset()) - {FORMULA}
-        if meanings := {roles.get(name) or IGNORE for name in names} - {IGNORE}:
-            codes[cell[0]] = min(meanings)
-    patterns = RowPatterns(map(_label_size, cells))
-    ledger.close_formats(table, sized, patterns, roles)
-    questions.add(*_check_other_dates(table, cells, ledger))
-    _leave_out_notes(table, ledger)
-    has_fruit_rows = bool(table.column(FRUIT) or visit_columns(table))
-    questions.add(*ledger.check_table(table, sized, labeled, has_fruit_rows))
-    ledger.close_table(table, patterns)
-    states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
-    return [replace(k, code=states[k.address[0]]) if k.address[0] in states else k for k in cells]
-
-
-def _check_other_dates(
-    table: HeadedTable, cells: Sequence[CaliperCell], ledger: Ledger
-) -> Iterator[InputError]:
-    """Yield an error for each other column, or sheet title, that may have the visits' dates."""
-    if visit_columns(table) or (used := table.column(DATE)) is None:
-        return
-    days = {cell.address[0]: cell.day.text for cell in cells}
-    used_part = name_column(table, table.columns[used])[0]
-    for index, name in enumerate(table.names):
-        texts = {cell[0]: ledger.get_text(cell) for cell in ledger.find(days, index)}
-        is_constant = len(texts) == len(days) and len(set(texts.values())) == 1
-        # Beside a timestamp alone, "Date after spray" is more likely the visit than a spray.
-        is_explained = (is_other_event(name) or is_entry_time(name)) and not is_entry_time(used)
-        if is_constant or is_explained or not all(map(is_date_like, texts.values())):
-            continue
-        differing = (row for row, text in texts.items() if not may_be_same_day(text, days[row]))
-        if row := next(differing, None):
-            part = name_column(table, index)[0]
-            problem = f"{part} has {quote(texts[row])}, but {used_part} has {quote(days[row])}."
-            location = table.sheet.row_location(row)
-            yield ask_for_role(location, f"{problem} Which is the visit?", part, DATE[0], IGNORE)
-    title = table.sheet.day
-    is_contradicted = title and days and not any(may_be_same_day(title, k) for k in days.values())
-    if is_contradicted and is_entry_time(used):
-        problem = f"{used_part} has other dates than the sheet's title. Which is the visit?"
-        yield ask_for_role(table.name, problem, used_part, DATE[0], IGNORE)
-
-
-def _label_size(cell: CaliperCell) -> SizeLabels:
-    tree = cell.tree.replicate, cell.tree.row, cell.tree.tree
-    day = strip_time(cell.day.text)
-    cluster = tree, cell.cluster
-    return SizeLabels(
-        cell.location, *cell.address, tree, cluster, cell.fruit, day, cell.size.diameter_mm
-    )
-
-
-def _has_remark(label: str, ledger: Ledger) -> bool:
-    return bool(_REMARK_IN_LABEL.search(label)) or ledger.has_mark(label)
-
-
-def _leave_out_notes(table: HeadedTable, ledger: Ledger) -> None:
-    """Leave out the places for notes and a visit's circumstances, unless they mention a mark."""
-    sheet = table.sheet
-    printed = NOT_READ, LEGEND.lower()
-    rows = [row.number for row in sheet.rows if row.cells[0].lower().endswith(NOT_READ)]
-    columns = {k for k, name in enumerate(table.names) if name.replace("_", " ").endswith(NOT_READ)}
-    columns |= {k for k in range(len(table.names)) if describes_visit(table, k)}
-    below = ledger.find(row.number for row in sheet.rows[table.header.start :])
-    is_export = is_field_book(table)
-    if is_export:
-        # The user's own attributes, such as a variety, are unread like any other column.
-        columns |= {k for k, name in enumerate(table.names) if _FIELD_BOOK_FIELD.fullmatch(name)}
-        sizes = {row.number for row in table.rows}
-        rows += {number for number, _ in below if number not in sizes} - {table.heading}
-    places = [*ledger.find(rows), *(cell for cell in below if cell[1] in columns)]
-    timed = {k for k, name in enumerate(table.names) if is_entry_time(name)}
-    places += (cell for cell in below if cell[1] in timed and is_date_like(ledger.get_text(cell)))
-    ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
-    still_open = set(ledger.find()).intersection(places)
-    notes = sorted(cell for cell in still_open if not ledger.has_mark(ledger.get_text(cell)))
-    ledger.leave_out(notes, "other fields" if is_export else "notes", Omission.NOTES)
 
 
 def _correct_dates(calendar: Calendar, roles: Roles, problems: Problems) -> Calendar:

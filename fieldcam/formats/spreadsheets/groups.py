@@ -12,6 +12,7 @@ from itertools import pairwise
 from fieldcam._util.limits import MAX_GROUPS
 from fieldcam._util.text import fold_name, normalize_name
 from fieldcam.errors import InputError, SeveralGroupsError
+from fieldcam.formats.spreadsheets.columns import CLUSTER, DATE, is_known_column, visit_columns
 from fieldcam.formats.spreadsheets.dates import is_date_like, strip_time
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
@@ -22,7 +23,6 @@ from fieldcam.formats.spreadsheets.headers import (
     TableRow,
     fill_down,
 )
-from fieldcam.formats.spreadsheets.layouts import CLUSTER, DATE, is_known_column, visit_columns
 from fieldcam.formats.spreadsheets.sheets import normalize_label
 from fieldcam.formats.spreadsheets.trees import is_treatment_heading
 from fieldcam.types.blocks import GROUP_SEPARATOR, Group

@@ -25,8 +25,8 @@ from fieldcam.formats.spreadsheets.headers import (
     find_table,
     parse_tree,
 )
-from fieldcam.formats.spreadsheets.layouts import find_summary_rows
 from fieldcam.formats.spreadsheets.readers import read_sheets
+from fieldcam.formats.spreadsheets.rows import find_summary_rows
 from fieldcam.formats.spreadsheets.sheets import Problems, check_limit, parse_whole_number
 from fieldcam.formats.spreadsheets.trees import (
     find_setting_columns,

@@ -6,7 +6,7 @@ from fieldcam.formats.output import Json, round_optional
 from fieldcam.formats.spreadsheets.summary import TableSummary
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast
-from fieldcam.growth.forecast import FruitletForecast
+from fieldcam.growth.fates import FruitletForecast
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.tally import Tally

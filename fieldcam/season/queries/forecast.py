@@ -15,7 +15,7 @@ from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import plan_crop, plan_trees
-from fieldcam.growth.forecast import compute_forecast, find_uncertain_matches
+from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.visits import MAX_SEASON
@@ -93,7 +93,7 @@ def forecast_block(
     if max_strips != 0:
         from fieldcam.season.queries.strips import iter_strips
 
-        uncertain = (match.tag_id for match in find_uncertain_matches(report.forecast))
+        uncertain = (match.tag_id for match in report.forecast.uncertain_matches)
         ranked = {tag_id: clusters[tag_id] for tag_id in (*uncertain, *clusters)}
         rendered = iter_strips(season, ranked, report.forecast.end.days[-1])
         strips = dict(islice(rendered, max_strips))

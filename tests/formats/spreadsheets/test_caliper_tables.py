@@ -714,7 +714,7 @@ def test_formula_like_tree_name_is_escaped_and_round_trips(tmp_path: Path) -> No
 def test_implausibly_many_fruit_are_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.formats.spreadsheets.calipers.MAX_FRUITS", 1_000)
+    monkeypatch.setattr("fieldcam.formats.spreadsheets.workbooks.MAX_FRUITS", 1_000)
     rows = "".join(f"{tag},{fruit},8.0,9.0\n" for tag in range(20) for fruit in range(51))
     with pytest.raises(InputError, match="has more than 1,000 fruits, which is the limit"):
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)

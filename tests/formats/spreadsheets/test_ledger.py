@@ -20,8 +20,9 @@ from openpyxl.styles import Border, Font, GradientFill, PatternFill, Side
 import fieldcam
 from fieldcam.errors import InputError, OpenPartsError
 from fieldcam.formats.spreadsheets.blank_sheet import build_blank_workbook
-from fieldcam.formats.spreadsheets.calipers import CaliperTable, list_parts, read_calipers
+from fieldcam.formats.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.formats.spreadsheets.ledger import Omission
+from fieldcam.formats.spreadsheets.workbooks import list_parts
 from fieldcam.report.growth_text import unread_lines
 
 Rows = list[list[Any]]

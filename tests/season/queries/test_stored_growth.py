@@ -16,7 +16,7 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 import fieldcam
 from export.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.growth.forecast import UncertainMatch
+from fieldcam.growth.fates import UncertainMatch
 from fieldcam.report.wide_table import format_wide_table
 from fieldcam.season.queries.history import load_block_days
 from fieldcam.storage.journal.events import BlockCreated
@@ -165,9 +165,7 @@ def test_photos_in_a_report_can_be_limited(field: Path, photos: int, count: int)
 
 def test_uncertain_match_gets_its_photo_first(field: Path, monkeypatch) -> None:
     match = UncertainMatch(12, None, "1", 0.5, date(2026, 5, 25))
-    monkeypatch.setattr(
-        "fieldcam.season.queries.forecast.find_uncertain_matches", lambda _: [match]
-    )
+    monkeypatch.setattr("fieldcam.growth.forecast.find_uncertain_matches", lambda *_: [match])
     with fieldcam.open(field) as data:
         text = data.block("North").forecast(photos=1).to_html()
     assert re.findall(r"The cluster at tag (\d+)", text) == ["12"]

@@ -198,7 +198,7 @@ async def _correct(
     app: App[object], sheet: Spreadsheet, problem: str, days: Sequence[date], today: date
 ) -> Spreadsheet | None:
     """Offer to change a date or the role of any part. `problem` says why the file is unusable."""
-    from fieldcam.formats.spreadsheets.calipers import list_parts
+    from fieldcam.formats.spreadsheets.workbooks import list_parts
 
     roles = sheet.load_roles()
     parts = await asyncio.to_thread(list_parts, Path(sheet.path))

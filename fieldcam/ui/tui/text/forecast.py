@@ -6,7 +6,7 @@ from dataclasses import replace
 from fieldcam._util.text import format_count, format_day, format_optional
 from fieldcam.growth.assumptions import Assumptions, Choice, Question
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.forecast import UncertainMatch
+from fieldcam.growth.fates import UncertainMatch
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice
