@@ -1,5 +1,6 @@
 """Helpers for formatting and parsing names, numbers, days and tables."""
 
+import locale
 import math
 import re
 import unicodedata
@@ -77,19 +78,29 @@ def format_sd(sd_mm: float | None) -> str:
 
 
 def decode_text(content: bytes) -> str:
-    """Decode a text file that a person saved, without its byte order mark.
+    """Decode a text file that a person saved, without its byte order mark."""
+    return decode_with_encoding(content)[0]
+
+
+def decode_with_encoding(content: bytes) -> tuple[str, str]:
+    """Return the same, and the name of the encoding, such as "utf_8" or "cp1251".
 
     The first encoding that fits is used, because the detector's ranking prefers Windows-1252 for
-    some UTF-8 tables. Latin-1 fits any bytes, so a binary file is left for its parser to refuse.
+    some UTF-8 tables. Excel saves in the computer's own code page, so that precedes Windows-1252.
+    Latin-1 fits any bytes, so a binary file is left for its parser to refuse.
     """
     from charset_normalizer import from_bytes
+    from charset_normalizer.utils import iana_name
 
-    encodings = ["utf_8", "utf_16", "cp1252", "latin_1"]
+    own = iana_name(locale.getencoding(), strict=False)
+    encodings = ["utf_8", "utf_16", own, "cp1252", "latin_1"]
     # By default, the detector obeys a text such as "encoding: cp1252" anywhere in the file.
     matches = from_bytes(
         content, cp_isolation=encodings, threshold=math.inf, preemptive_behaviour=False
     )
-    return str(min(matches, key=lambda match: encodings.index(match.encoding)))
+    fitting = {name: match for match in matches for name in match.could_be_from_charset}
+    encoding = min(fitting, key=encodings.index)
+    return str(fitting[encoding]), encoding
 
 
 def escape_surrogates(text: str) -> str:

@@ -189,7 +189,9 @@ class DataFolder:
         from fieldcam.season.queries.forecast import list_newest_groups
 
         forecasters: dict[Group, partial[Forecast]] = {}
-        for block, groups in list_newest_groups(self.store).items():
+        as_of = options.get("as_of")
+        day = None if as_of is None else check_day("as_of", as_of)
+        for block, groups in list_newest_groups(self.store, day).items():
             forecasters |= _bind_groups(self, block.id, groups, options)
         return compare_groups(forecasters, control)
 

@@ -1,18 +1,20 @@
 """The difference in fruit set between a treatment and its control.
 
-A thinner is applied to a tree, so trees are the experimental units, and clusters are subsamples.
-The intervals are those of R's `t.test` on the trees' sets: paired by replicate, or else Welch's.
+A thinner is applied to a plot, which is often one tree. Plots are therefore the experimental units,
+and their trees and clusters are subsamples.
+The intervals are those of R's `t.test` on the plots' sets: paired by replicate, or else Welch's.
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from statistics import fmean, variance
 
 from fieldcam.growth.bootstrap import Interval
+from fieldcam.types.blocks import fold_replicate
 
 TreeSets = Sequence[tuple[str, float]]
-"""Each tree's replicate, which may be empty, and its fruit set in percent."""
+"""Each plot's replicate, which may be empty, and its fruit set in percent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,9 +23,21 @@ class Difference:
 
     set_pct: float
     interval90_pct: Interval | None
-    """None unless both have at least two trees."""
+    """None unless both have at least two plots."""
     pairs: int = 0
     """The number of replicates that were paired, or 0 if the trees are unpaired."""
+
+
+def average_plots(trees: Iterable[tuple[str, str, float]]) -> TreeSets:
+    """Average the sets of each plot, given each tree's replicate, plot and set in percent.
+
+    Without a plot, a replicate of a treatment is one, and without either, a tree is.
+    """
+    sets_pct: dict[tuple[str, str | int], list[float]] = {}
+    for index, (replicate, plot, set_pct) in enumerate(trees):
+        key = fold_replicate(replicate), plot if plot or replicate else index
+        sets_pct.setdefault(key, []).append(set_pct)
+    return [(replicate, fmean(values)) for (replicate, _), values in sets_pct.items()]
 
 
 def compute_difference(treated: TreeSets, control: TreeSets) -> Difference:
@@ -43,7 +57,7 @@ def _average_replicates(trees: TreeSets) -> dict[str, float]:
     sets_pct: dict[str, list[float]] = {}
     for replicate, set_pct in trees:
         if replicate:
-            sets_pct.setdefault(replicate.casefold(), []).append(set_pct)
+            sets_pct.setdefault(fold_replicate(replicate), []).append(set_pct)
     return {replicate: fmean(values) for replicate, values in sets_pct.items()}
 
 

@@ -36,6 +36,7 @@ class TreeForecast:
     """None without a bloom count, or if the tree was not measured."""
     sizes_mm: tuple[float, ...]
     """The sorted diameters of the fruitlets present on the later visit."""
+    plot: str = ""
 
 
 def compute_tree_forecasts(
@@ -73,7 +74,7 @@ def compute_tree_forecasts(
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
         tree = forecast.block.get_tree(tags[0])
         figures = len(tags), counts, set_pct, interval_pct, crop, sizes_mm
-        trees.append(TreeForecast(tree.name, tree.replicate, *figures))
+        trees.append(TreeForecast(tree.name, tree.replicate, *figures, tree.plot))
     return tuple(trees)
 
 

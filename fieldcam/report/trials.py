@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 
 from fieldcam._util.text import fold_name, format_interval, format_optional
 from fieldcam.errors import InputError
-from fieldcam.growth.differences import Difference, TreeSets, compute_difference
-from fieldcam.growth.visits import is_same_visit
+from fieldcam.growth.differences import Difference, TreeSets, average_plots, compute_difference
+from fieldcam.growth.visits import BlockVisit, is_same_visit
 from fieldcam.report.growth_text import format_percent, name_unread
 from fieldcam.report.summary import ForecastSummary
 from fieldcam.types.blocks import GROUP_SEPARATOR, Group
@@ -35,6 +35,14 @@ class GroupSummary:
         """The replicate and the fruit set of each tree that has one."""
         trees = self.summary.trees if self.summary else ()
         return [(tree.replicate, tree.set_pct) for tree in trees if tree.set_pct is not None]
+
+    @property
+    def plot_sets(self) -> TreeSets:
+        """The same of each plot."""
+        trees = self.summary.trees if self.summary else ()
+        return average_plots(
+            (k.replicate, k.plot, k.set_pct) for k in trees if k.set_pct is not None
+        )
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -86,8 +94,10 @@ class TrialSummary:
         """Sentences about the visits, the differences and each group's problem."""
         lines = self._merge(lambda k: [f"Growth from {k.prediction.start} to {k.prediction.end}."])
         if self.control is not None:
+            has_plots = any(len(row.plot_sets) < len(row.tree_sets) for row in self.groups)
+            units = "plots" if has_plots else "trees"
             lines.append(
-                f"Difference: points of set minus {self.control}, with a 90% CI over trees."
+                f"Difference: points of set minus {self.control}, with a 90% CI over {units}."
             )
             compared = [row for row in self.groups if row.difference]
             methods = [(row.group, [_describe_method(row)]) for row in compared]
@@ -141,7 +151,7 @@ def _format_difference(row: GroupSummary) -> str:
 def _describe_method(row: GroupSummary) -> str:
     assert row.difference is not None
     if row.difference.interval90_pct is None:
-        return "An interval needs at least two trees in the treatment and in the control."
+        return "An interval needs at least two trees or plots in the treatment and in the control."
     if row.difference.pairs:
         return f"The trees are paired in {row.difference.pairs} replicates."
     return "The trees are unpaired, because they share no replicates."
@@ -200,9 +210,17 @@ def _compare(row: GroupSummary, control: GroupSummary) -> GroupSummary:
     if control.summary is None:
         return replace(row, problem="Its control has no forecast.")
     ours, theirs = row.summary.prediction.end, control.summary.prediction.end
-    if not any(is_same_visit(day, other) for day in ours.days for other in theirs.days):
+    if not _are_one_visit(ours, theirs):
         problem = f"It was last measured on {ours}, but the control on {theirs}."
         return replace(row, problem=f"{problem} Compare them on a visit that both have.")
+    ours, theirs = row.summary.baseline, control.summary.baseline
+    if not _are_one_visit(ours, theirs):
+        problem = f"Its set is of the fruitlets on {ours}, but the control's of those on {theirs}."
+        return replace(row, problem=f"{problem} Compare them on the visits that both have.")
     if not (row.tree_sets and control.tree_sets):
         return replace(row, problem="A difference needs the set of each tree. Name the trees.")
-    return replace(row, difference=compute_difference(row.tree_sets, control.tree_sets))
+    return replace(row, difference=compute_difference(row.plot_sets, control.plot_sets))
+
+
+def _are_one_visit(ours: BlockVisit, theirs: BlockVisit) -> bool:
+    return any(is_same_visit(day, other) for day in ours.days for other in theirs.days)

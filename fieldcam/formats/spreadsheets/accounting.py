@@ -47,7 +47,13 @@ from fieldcam.formats.spreadsheets.ledger import (
 )
 from fieldcam.formats.spreadsheets.patterns import RowPatterns, SizeLabels
 from fieldcam.formats.spreadsheets.rows import find_summary_rows, get_other_trait
-from fieldcam.formats.spreadsheets.sheets import FORMULA, Problems, quote
+from fieldcam.formats.spreadsheets.sheets import (
+    FORMULA,
+    Address,
+    Problems,
+    parse_whole_number,
+    quote,
+)
 
 _REMARK_IN_LABEL = re.compile(r"[(*?=]")
 _FIELD_BOOK_FIELD = re.compile(
@@ -67,9 +73,16 @@ def leave_out_other_rows(
         others = [row.number for row in table.rows if (table.sheet.title, row.number) not in kept]
         # A legend beside the rows of another block is about this one too.
         columns = set(table.columns.values())
-        cells = [cell for cell in ledger.find(others) if cell[1] in columns]
+        cells = [
+            cell for cell in ledger.find(others) if cell[1] in columns or _is_number(cell, ledger)
+        ]
         cells = ledger.find() if len(others) == len(table.rows) else cells
         ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Omission.OTHER_BLOCK)
+
+
+def _is_number(cell: Address, ledger: Ledger) -> bool:
+    """Return whether a cell has a whole number, such as one of R's row names."""
+    return parse_whole_number(ledger.get_text(cell)) is not None
 
 
 def drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTable:

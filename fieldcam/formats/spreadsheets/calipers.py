@@ -182,7 +182,7 @@ def read_groups(
     groups = split_groups(name, tables, block, by_tag, allows_several)
     read: dict[Group, CaliperTable | InputError] = {}
     for group, selected in groups.items():
-        notes = []
+        notes = [selected[0].sheet.encoding_note]
         if by_tag and group.name not in ("", block):
             notes.append(f"The table's rows of {group.name} are taken to be block {block}.")
         title = (block if len(groups) == 1 else None) or group.name or stem
@@ -257,7 +257,15 @@ def _read_group(
     corrected = _correct_dates(calendar, given, problems)
     sizes, trees, tree_notes = resolve_cells(cells, corrected, settings)
     impossible = tuple(fruit.location for fruit in sizes if is_impossible(fruit.diameter_mm))
-    numbered, cluster_of = make_clusters_unique(check_sizes(name, sizes, problems), problems)
+    if not problems and not any(size.diameter_mm is not None for size in sizes):
+        hint = "Enter them, or delete those rows."
+        of_group = f" for {group.name}" if any(table.rows for table in tables) else ""
+        raise InputError(f"{name} contains no sizes{of_group}.", hint)
+    left_out = (part.part for ledger in ledgers.values() for part in ledger.left_out)
+    unused = [part for part in dict.fromkeys(left_out) if part.startswith("column")]
+    numbered, cluster_of = make_clusters_unique(
+        check_sizes(name, sizes, unused, problems), problems
+    )
     if by_tag and cluster_of:
         raise InputError(
             f"In {name}, the cluster numbers restart on each tree, so they are not tags.",

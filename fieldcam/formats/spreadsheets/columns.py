@@ -14,8 +14,10 @@ from fieldcam.formats.spreadsheets.exports import (
 )
 from fieldcam.formats.spreadsheets.forms import is_circumstance, is_person, is_visit_date
 from fieldcam.formats.spreadsheets.headers import (
+    PLOT,
     REPLICATE,
     ROW,
+    TREATMENT_DETAIL,
     TREE,
     UNITS,
     HeadedTable,
@@ -73,9 +75,15 @@ def name_trait(text: str) -> str:
 
 def list_label_columns(table: HeadedTable) -> list[str]:
     """Return the columns that say whose size a row holds, and how it was measured."""
-    keys = (REPLICATE, ROW, TREE, CLUSTER, FRUIT, TRAIT, () if visit_columns(table) else DATE)
+    keys = (REPLICATE, ROW, PLOT, TREE, CLUSTER, FRUIT, TRAIT, () if visit_columns(table) else DATE)
     exported = (name for name in table.columns if is_exported(name))
-    return [*filter(None, map(table.column, keys)), *find_readable_settings(table), *exported]
+    details = (name for name in table.columns if name.startswith(TREATMENT_DETAIL))
+    return [
+        *details,
+        *filter(None, map(table.column, keys)),
+        *find_readable_settings(table),
+        *exported,
+    ]
 
 
 def list_size_columns(table: HeadedTable) -> list[str]:

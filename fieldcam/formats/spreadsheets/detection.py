@@ -45,7 +45,7 @@ from fieldcam.formats.spreadsheets.ledger import (
 from fieldcam.formats.spreadsheets.sheets import (
     Sheet,
 )
-from fieldcam.formats.spreadsheets.trees import name_trial_columns
+from fieldcam.formats.spreadsheets.trials import join_rates, name_trial_columns
 
 _TREE_TITLE = re.compile(r"tree\W*(\d+)\W*", re.IGNORECASE)
 _TREE_AND_CLUSTER = re.compile(r"(?:t|tree) ?(\d+)[ ,./_-]*(c[a-z]* ?\d+)", re.IGNORECASE)
@@ -80,6 +80,7 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> HeadedTable | None:
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not is_heading(table.names):
         return None
+    table = join_rates(table)
     if is_field_book(table):
         table = _add_trait_columns(table, require_column(table, TRAIT))
     # Only named fruitlets reveal a title that was not understood, by occurring twice on one date.

@@ -24,7 +24,7 @@ from fieldcam.formats.spreadsheets.headers import (
     fill_down,
 )
 from fieldcam.formats.spreadsheets.sheets import normalize_label
-from fieldcam.formats.spreadsheets.trees import is_treatment_heading
+from fieldcam.formats.spreadsheets.trials import is_treatment_heading
 from fieldcam.types.blocks import GROUP_SEPARATOR, Group
 
 MAX_LISTED_GROUPS = 30

@@ -24,6 +24,7 @@ from fieldcam.formats.spreadsheets.sheets import (
     parse_whole_number,
     quote,
 )
+from fieldcam.types.blocks import fold_replicate
 
 UNITS = {
     "cm": 10.0,
@@ -38,7 +39,12 @@ _UNIT_SUFFIX = re.compile(rf"(?: in)?(?:[._, ]*[(\[]|[., ]+)({_ANY_UNIT})[)\]]?$
 _NUMBER_SUFFIX = re.compile(r"_(?:no|nr|num|number|#)\.?$|#$")
 IsHeading = Callable[[Sequence[str]], bool]
 """A predicate on the normalized names from `column_names`."""
-ROW = ("row", "tree_row", "row_id")
+PLOT = ("trial_plot",)
+"""`trials.py` gives this name to a plot of several trees."""
+ROW = ("row", "tree_row", "row_id", *PLOT)
+"""Tree numbers may restart in each row, or else in each plot."""
+TREATMENT_DETAIL = "treatment_detail"
+"""The start of the name of a column that `trials.py` has joined with the treatment."""
 TREE = ("tree", "tree_id")
 REPLICATE = ("replicate", "rep", "rep.", "replication", "replicate_id", "rep_id")
 UNKNOWN_WORDS = frozenset({"", "na", "n/a", "nan", "#n/a", "-", ".", "?"})
@@ -371,6 +377,7 @@ class TreeRef:
     tree: str
     replicate: str = ""
     treatment: str = ""
+    plot: str = ""
 
 
 def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
@@ -387,11 +394,18 @@ def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
     orchard_row = read_name(ROW, may_be_unknown=True)
     tree = read_name(TREE, may_be_unknown=False)
     replicate = read_name(REPLICATE, may_be_unknown=True)
-    return TreeRef(row.location, orchard_row, tree or replicate, replicate)
+    plot = read_name(PLOT, may_be_unknown=True)
+    return TreeRef(row.location, orchard_row, tree or replicate, replicate, plot=plot)
+
+
+def list_place_columns(table: HeadedTable) -> list[str]:
+    """Return the columns that say where a tree is, from the widest to the narrowest."""
+    return list(dict.fromkeys(filter(None, map(table.column, (REPLICATE, ROW, PLOT, TREE)))))
 
 
 def unify_spellings(trees: Sequence[TreeRef]) -> tuple[list[TreeRef], str]:
     """Give each tree and row its most common spelling, and return a note if any was changed."""
+    trees = _unify_replicates(trees)
     row_names = _choose_spellings([ref.row for ref in trees], initial="r")
     tree_names = _choose_spellings([ref.tree for ref in trees], initial="t")
     changes = [
@@ -405,6 +419,20 @@ def unify_spellings(trees: Sequence[TreeRef]) -> tuple[list[TreeRef], str]:
         unified = [replace(k, row=row_names[k.row], tree=tree_names[k.tree]) for k in trees]
     listed = ", ".join(changes[:MAX_PER_PART]) + (", and so on" if changes[MAX_PER_PART:] else "")
     return unified, f"Some names are spelled in several ways: {listed}." if changes else ""
+
+
+def _unify_replicates(trees: Sequence[TreeRef]) -> Sequence[TreeRef]:
+    """Give R3 and 3 their commonest spelling, also where the replicate stands for the tree."""
+    names = [name for name, _ in Counter(ref.replicate for ref in trees).most_common()]
+    spellings = {fold_replicate(name): name for name in reversed(names)}
+    if len(spellings) == len(names):
+        return trees
+    unified = []
+    for ref in trees:
+        name = spellings[fold_replicate(ref.replicate)]
+        tree = name if ref.tree == ref.replicate else ref.tree
+        unified.append(replace(ref, replicate=name, tree=tree))
+    return unified
 
 
 def _choose_spellings(names: Sequence[str], initial: str) -> dict[str, str]:

@@ -41,8 +41,6 @@ from fieldcam.formats.spreadsheets.exports import (
     find_wide_columns,
 )
 from fieldcam.formats.spreadsheets.headers import (
-    REPLICATE,
-    ROW,
     TREE,
     UNITS,
     FillRule,
@@ -50,6 +48,7 @@ from fieldcam.formats.spreadsheets.headers import (
     TableRow,
     TreeRef,
     fill_down,
+    list_place_columns,
     parse_tree,
 )
 from fieldcam.formats.spreadsheets.instruments import MEASURED_BY, parse_instrument
@@ -167,7 +166,7 @@ def _may_hide_fruit_names(table: HeadedTable) -> bool:
 
 def _fill_rows(table: HeadedTable, cluster: str) -> tuple[list[TableRow], str]:
     """Fill empty row, tree, cluster and date cells from above; return rows and a note."""
-    whole = [*filter(None, map(table.column, (REPLICATE, ROW, TREE))), cluster]
+    whole = [*list_place_columns(table), cluster]
     dates = table.column(DATE)
     return fill_down(table, FillRule(whole, [dates] if dates else [], table.column(FRUIT)))
 

@@ -67,8 +67,8 @@ class RowPatterns:
         days = [labels.day for labels in self._firsts]
         # A value for one rare name, as for "2 (yellow)", singles out those fruitlets.
         is_common = MAX_PERIOD * sum(map(bool, listed)) >= len(listed)
-        is_by_name = is_common and 2 * len(set(fruit)) <= len(fruit) and _is_function(fruit, listed)
-        return is_by_name or _is_function(days, listed)
+        is_by_name = is_common and 2 * len(set(fruit)) <= len(fruit) and is_function(fruit, listed)
+        return is_by_name or is_function(days, listed)
 
     def is_striped(self, values: Mapping[int, str]) -> bool:
         """Return whether values alternate by row, cluster or tree, or mark where each begins."""
@@ -96,7 +96,7 @@ class RowPatterns:
         rows: list[Hashable] = list(self._rows)
         fruitlets: list[Hashable] = [(labels.cluster, labels.fruit) for labels in self._firsts]
         return any(
-            _is_function(labels, listed) and _is_function(listed, labels)
+            is_function(labels, listed) and is_function(listed, labels)
             for labels in (rows, fruitlets, *self._list_labels())
         )
 
@@ -155,7 +155,8 @@ class RowPatterns:
         ]
 
 
-def _is_function(keys: Sequence[Hashable], values: Sequence[Hashable]) -> bool:
+def is_function(keys: Sequence[Hashable], values: Sequence[Hashable]) -> bool:
+    """Return whether equal keys always have equal values."""
     return len(set(zip(keys, values, strict=True))) == len(set(keys))
 
 

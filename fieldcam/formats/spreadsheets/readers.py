@@ -24,7 +24,7 @@ from fieldcam._util.limits import (
     TABLE,
     read_untrusted,
 )
-from fieldcam._util.text import decode_text, escape_surrogates
+from fieldcam._util.text import decode_with_encoding, escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.formats.output import unescape_formula
 from fieldcam.formats.spreadsheets.ods import read_ods_sheets
@@ -42,6 +42,7 @@ _SEPARATOR_LINE = re.compile(r"\"?sep=(.)\"?[;,\t]*", re.IGNORECASE)
 """Excel's optional first line that declares the separator."""
 _NOT_TEXT = re.compile("[\0\x81\x8d\x8f\x90\x9d]")
 """What binary data, or an encoding other than Windows-1252, is decoded to."""
+_MARKUP = re.compile(r"\s*<(?:[?!]|html|head|body|meta|style|div|table|workbook)", re.IGNORECASE)
 _ZIP = b"PK\x03\x04"
 _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
 """The signature of Excel 97-2003 files and of encrypted modern ones."""
@@ -50,9 +51,12 @@ _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
 def read_csv_sheet(name: str, data: bytes) -> Sheet:
     """Parse CSV data, raising InputError if it is not text or has a malformed line."""
     check_limit(name, len(data) / MIB, MAX_TEXT_BYTES // MIB, "MB of text")
-    text = decode_text(data)
+    text, encoding = decode_with_encoding(data)
     if _NOT_TEXT.search(text):
         raise InputError(f"{name} is not UTF-8 text.", "Save it as CSV (UTF-8).")
+    if _MARKUP.match(text):
+        hint = "Open it in a spreadsheet program, and save it as .xlsx or CSV (UTF-8)."
+        raise InputError(f"{name} is a web page or XML, and not a workbook.", hint)
     check_limit(name, max(text.count("\n"), text.count("\r")), LAST_ROW, "lines")
     lines = text.splitlines()
     if lines and (declared := _SEPARATOR_LINE.fullmatch(lines[0].strip())):
@@ -64,9 +68,8 @@ def read_csv_sheet(name: str, data: bytes) -> Sheet:
     check_limit(name, len(counts), MAX_ROWS, "rows")
     check_limit(name, max(counts, default=0), LAST_COLUMN, "columns")
     check_limit(name, sum(counts), MAX_CELLS, "cells")
-    return Sheet(
-        name, None, collect_rows(name, _csv_rows(name, lines, separator)), separator=separator
-    )
+    rows = collect_rows(name, _csv_rows(name, lines, separator))
+    return Sheet(name, None, rows, separator=separator, encoding=encoding)
 
 
 def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple[int, list[str]]]:

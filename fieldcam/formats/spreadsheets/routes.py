@@ -1,20 +1,25 @@
 """Reading of a planned route from a table of `tree` and `tag` in walking order.
 
 The table can be a workbook or a CSV file with any separator, and may have a title above its header.
-An empty tree repeats the one above, and a two-column table needs no header. `trees.py` reads the
-columns of a trial, and any others are ignored.
+An empty tree repeats the one above, and a two-column table needs no header. `trials.py` and
+`trees.py` read the columns about trees. Any other one is named, or refused if it divides the trees.
 """
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 
 from fieldcam._util.limits import MAX_ROUTE_ROWS
 from fieldcam._util.text import fold_name
 from fieldcam.errors import InputError
+from fieldcam.formats.spreadsheets.columns import describes_visit
+from fieldcam.formats.spreadsheets.groups import is_group_heading
 from fieldcam.formats.spreadsheets.headers import (
+    PLOT,
     REPLICATE,
     ROW,
+    TREATMENT_DETAIL,
     TREE,
     FillRule,
     HeadedTable,
@@ -25,19 +30,26 @@ from fieldcam.formats.spreadsheets.headers import (
     find_table,
     parse_tree,
 )
+from fieldcam.formats.spreadsheets.ledger import NOT_READ, name_column
+from fieldcam.formats.spreadsheets.patterns import is_function
 from fieldcam.formats.spreadsheets.readers import read_sheets
 from fieldcam.formats.spreadsheets.rows import find_summary_rows
-from fieldcam.formats.spreadsheets.sheets import Problems, check_limit, parse_whole_number
+from fieldcam.formats.spreadsheets.sheets import Problems, check_limit, parse_whole_number, quote
 from fieldcam.formats.spreadsheets.trees import (
     find_setting_columns,
-    is_treatment_heading,
     name_trees,
-    name_trial_columns,
     read_settings,
 )
+from fieldcam.formats.spreadsheets.trials import (
+    is_treatment_heading,
+    join_rates,
+    name_trial_columns,
+)
 from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
+from fieldcam.types.blocks import GROUP_SEPARATOR
 
 TAG = ("tag", "tag_id", "cluster")
+_NOTES = ("note", "notes", "comment", "comments", "remark", "remarks")
 _COLUMNS_HINT = "It needs the columns tree and tag, in walking order."
 
 
@@ -47,11 +59,13 @@ def read_route(path: Path) -> PlannedRoute:
     table = build_table(
         table.sheet, table.header.start, len(table.header), name_trial_columns(table, table.names)
     )
+    table = join_rates(table)
     problems = Problems(path.name)
     problems.add(*table.bad_rows)
     problems.raise_if_any()
     treatments = list(filter(is_treatment_heading, table.columns))
-    columns = list(filter(None, map(table.column, (ROW, TREE, treatments, REPLICATE))))
+    kinds = ROW, PLOT, TREE, *([name] for name in treatments), REPLICATE
+    columns = list(dict.fromkeys(filter(None, map(table.column, kinds))))
     totals = find_summary_rows(table, {table.columns[name] for name in columns})
     left_out = [
         f"{row.location} is a total, and was left out."
@@ -65,8 +79,8 @@ def read_route(path: Path) -> PlannedRoute:
     refs = [parse_tree(table, row) for row in rows]
     if unnamed := next((ref for ref in refs if not ref.tree), None):
         raise InputError(f"{unnamed.location}: the tree is missing.")
-    if treatment := table.column(treatments):
-        names = [row.name(treatment) for row in rows]
+    if treatments:
+        names = [GROUP_SEPARATOR.join(filter(None, map(row.name, treatments))) for row in rows]
         spellings = {fold_name(name): name for name in reversed(names)}
         spelled = (spellings[fold_name(name)] for name in names)
         refs = [replace(ref, treatment=name) for ref, name in zip(refs, spelled, strict=True)]
@@ -76,8 +90,43 @@ def read_route(path: Path) -> PlannedRoute:
     if len({bool(tree.treatment) for tree in trees.values()}) > 1:
         notes.append("A treatment repeats only within a tree, so type it for each tree.")
     tags = _parse_tags(table, rows)
+    used = {*columns, table.column(TAG), *find_setting_columns(table)}
+    notes += [table.sheet.encoding_note, _check_unused(table, used, labels, refs)]
     stops = tuple(PlannedStop(label, tag) for label, tag in zip(labels, tags, strict=True))
     return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, *notes))), trees)
+
+
+def _check_unused(
+    table: HeadedTable, used: Set[str | None], labels: Sequence[str], refs: Sequence[TreeRef]
+) -> str:
+    """Return a note on a route's other columns, or raise InputError if one may separate groups.
+
+    `labels` and `refs` give the tree of each row.
+    """
+    treatments = [ref.treatment for ref in refs]
+    unused = []
+    for name, index in table.columns.items():
+        if name in used or name.startswith(TREATMENT_DETAIL):
+            continue
+        of_tree: dict[str, set[str]] = {label: set() for label in labels}
+        for label, row in zip(labels, table.rows, strict=True):
+            of_tree[label] |= {fold_name(row.cells[name])} - {""}
+        values = [frozenset(of_tree[label]) for label in labels]
+        is_note = name.replace("_", " ").endswith(NOT_READ) or name in _NOTES
+        if is_note or not any(values) or describes_visit(table, index):
+            continue
+        part = name_column(table, index)[0].removesuffix(f" of {table.sheet.title}")
+        is_shared = len(set(values)) < len(of_tree) and all(len(k) <= 1 for k in values)
+        if (is_shared or is_group_heading(name)) and not is_function(treatments, values):
+            texts = dict.fromkeys(filter(None, (row.cells[name] for row in table.rows)))
+            examples = ", ".join(map(quote, islice(texts, 3)))
+            raise InputError(
+                f"{table.name}: {part} divides the trees ({examples}), but would not be stored.",
+                "Import each variety or block as a route of its own, and make anything else part"
+                f" of the treatment's name. If it doesn't matter, end its heading with {NOT_READ}.",
+            )
+        unused.append(part)
+    return f"Not used: {', '.join(unused)}." if unused else ""
 
 
 def _find_route_table(path: Path) -> HeadedTable:

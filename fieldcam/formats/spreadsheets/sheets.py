@@ -1,5 +1,7 @@
 """A format-independent sheet of text cells, and a collector of a table's problems."""
 
+import re
+import unicodedata
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Set
@@ -23,6 +25,7 @@ STRUCK = "struck-out"
 """The name of the format of a cell with a line through any of its text."""
 FORMULA = "formula"
 """The name of the format of a computed cell. Among typed sizes, it may only repeat an older one."""
+_WIDE_NUMBER = re.compile(r"[0-9.,/\uff0c-\uff19-]+")
 WORKBOOK_ERRORS = (
     BadZipFile,
     zlib.error,
@@ -72,6 +75,17 @@ class Sheet:
     """The date of the whole sheet, if it is one visit."""
     checksum: str = field(default="", compare=False)
     """The SHA-256 of its file."""
+    encoding: str = field(default="utf_8", compare=False)
+
+    @property
+    def encoding_note(self) -> str:
+        """A sentence about the encoding if that is not Unicode, and so may be the wrong one."""
+        if self.encoding.startswith(("utf", "ascii")):
+            return ""
+        return (
+            f"{self.file} was read in the encoding {self.encoding}. If its names look wrong, save"
+            " it as CSV UTF-8."
+        )
 
     @property
     def name(self) -> str:
@@ -93,7 +107,7 @@ def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[
     """Return the nonempty rows, raising InputError if there are too many."""
     found: list[SheetRow] = []
     for number, cells in rows:
-        stripped = [cell.strip() for cell in cells]
+        stripped = [_narrow_number(cell.strip()) for cell in cells]
         while stripped and not stripped[-1]:
             stripped.pop()
         if not stripped:
@@ -102,6 +116,13 @@ def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[
         check_limit(name, len(stripped) - stripped.count(""), MAX_COLUMNS, "columns")
         found.append(SheetRow(number, tuple(stripped)))
     return tuple(found)
+
+
+def _narrow_number(text: str) -> str:
+    """Convert a number or a date that an East Asian keyboard typed in full-width characters."""
+    if text.isascii() or not _WIDE_NUMBER.fullmatch(text):
+        return text
+    return unicodedata.normalize("NFKC", text)
 
 
 def hide_linked_zero(text: str, is_formula: bool) -> str:

@@ -1,5 +1,6 @@
 """Validation and normalization of a caliper table's sizes, independent of its layout."""
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
@@ -87,8 +88,12 @@ def _apply_codes(
     ]
 
 
-def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
+def check_sizes(
+    name: str, sizes: Sequence[FruitOnDay], unused: Sequence[str], problems: Problems
+) -> list[FruitOnDay]:
     """Record a problem for each size that is in another unit, repeated, or follows "fallen".
+
+    `unused` names the columns that were not read, which may tell repeated fruit apart.
 
     Returns:
         The cells, with each impossible size replaced by "not measured".
@@ -97,8 +102,6 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
     for fruit in sizes:
         if fruit.diameter_mm is not None:
             by_day.setdefault(fruit.day, []).append(fruit)
-    if not by_day and not problems:
-        raise InputError(f"{name} contains no sizes.")
     for day, sized in sorted(by_day.items()):
         median_mm = median(fruit.diameter_mm or 0.0 for fruit in sized)
         if not MIN_MEDIAN_MM <= median_mm <= SIZES_MM[1]:
@@ -111,7 +114,7 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
                 )
             )
     problems.add(*_stray_dates(by_day))
-    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
+    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes, unused))
     return [
         replace(fruit, diameter_mm=None, presence=Presence.NOT_SEEN)
         if is_impossible(fruit.diameter_mm)
@@ -159,7 +162,7 @@ def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
             )
 
 
-def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
+def _repeated_sizes(sizes: Sequence[FruitOnDay], unused: Sequence[str]) -> Iterator[InputError]:
     """Yield one error for each fruitlet that has two cells for one visit."""
     locations: dict[tuple[str, int, str, date], str] = {}
     reported = set()
@@ -172,9 +175,18 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
                 f"{fruitlet.location}: fruit {fruitlet.fruit} of cluster {fruitlet.cluster}"
                 f" on {fruitlet.day}"
                 f" is already in {shorten_location(locations[key], fruitlet.location)}.",
-                "" if fruitlet.tree else 'If a column names the tree, pass --role "column A=tree".',
+                _suggest_roles(unused, bool(fruitlet.tree)),
             )
         locations[key] = fruitlet.location
+
+
+def _suggest_roles(unused: Sequence[str], has_tree: bool) -> str:
+    if not unused:
+        return "" if has_tree else 'If a column names the tree, pass --role "column A=tree".'
+    return (
+        f"These were not read: {', '.join(unused)}. If one names the tree, the variety or the"
+        f' treatment, say so, as in --role "{unused[0]}=tree".'
+    )
 
 
 def make_clusters_unique(
@@ -190,7 +202,11 @@ def make_clusters_unique(
     twice = {cluster: locations for cluster, locations in trees.items() if len(locations) > 1}
     if not twice:
         return list(sizes), {}
-    if 2 * len(twice) > len(trees) > 1:
+    # Trees may have unequal numbers of clusters, so most of a tree's numbers recur on the others.
+    numbers = Counter(tree for locations in trees.values() for tree in locations)
+    shared = Counter(tree for locations in twice.values() for tree in locations)
+    restarting = sum(count > 1 and 2 * count > numbers[tree] for tree, count in shared.items())
+    if 2 * len(twice) > len(trees) > 1 or 2 * restarting >= len(numbers):
         return _renumber_clusters(sizes)
     for cluster, locations in twice.items():
         (one, there), (other, here), *_ = locations.items()

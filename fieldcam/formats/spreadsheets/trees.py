@@ -12,7 +12,6 @@ from fieldcam._util.text import fold_name, parse_decimal
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
-    ROW,
     TREE,
     UNKNOWN_WORDS,
     HeadedTable,
@@ -21,44 +20,19 @@ from fieldcam.formats.spreadsheets.headers import (
     make_tree_names,
     unify_spellings,
 )
-from fieldcam.formats.spreadsheets.sheets import normalize_label, quote
+from fieldcam.formats.spreadsheets.sheets import quote
 from fieldcam.types import Setting, Tree
 from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.trunks import parse_girth_mm
 
-MAX_REPLICATES = 12
-_TREATMENT = re.compile(
-    r"(?:(?:spray|thinning)_)?(?:treatments?|trt|tmt|treat|thinner)\.?(?:_?(?:name|id|code))?"
-)
-_SMALL_LABEL = re.compile(r"(?:(?:block|blk|rep|b|r) ?)?(?:0?\d|1\d|[a-z]|[ivx]{2,4})", re.I)
 _SETTINGS = {
     Setting.BLOOM_CLUSTERS_PER_TREE: re.compile(r"bloom(?:_count|_clusters)?(?:_per_tree|/tree)?"),
     Setting.TRUNK_GIRTH_MM: re.compile(r"trunk(?:_girth|_circumference|_diameter)?(?:_[cm]m|_in)?"),
 }
+_Place = tuple[str, str, str]
+"""A treatment, a replicate and a plot."""
 RowSettings = Mapping[str, Mapping[Setting, float]]
 """The numbers in each row of a table, by the row's location."""
-
-
-def is_treatment_heading(name: str) -> bool:
-    """Return whether a heading is "treatment", or another word for that."""
-    return bool(_TREATMENT.fullmatch(name))
-
-
-def name_trial_columns(table: HeadedTable, names: Sequence[str]) -> list[str]:
-    """Rename a trial's randomized `block` to `replicate`, and its numbered `plot` to a place."""
-    renamed = {}
-    if any(map(is_treatment_heading, names)):
-        for name in {"block", "blk", "plot"}.intersection(names, table.columns):
-            texts = {normalize_label(row.cells[name]) for row in table.rows} - {""}
-            # A total or a note below the table may stand in this column too.
-            small = list(filter(_SMALL_LABEL.fullmatch, texts))
-            if name == "plot":
-                free = [kind[0] for kind in (TREE, ROW) if set(kind).isdisjoint(names)]
-                if free and texts and all(map(str.isdigit, texts)):
-                    renamed[name] = free[0]
-            elif len(texts) / 2 < len(small) <= MAX_REPLICATES and set(REPLICATE).isdisjoint(names):
-                renamed[name] = REPLICATE[0]
-    return [renamed.get(name, name) for name in names]
 
 
 def find_setting_columns(table: HeadedTable) -> dict[str, Setting]:
@@ -146,7 +120,7 @@ def name_trees(
     """
     refs, respelled = unify_spellings(refs)
     names, renamed = make_tree_names(refs)
-    places: dict[str, dict[tuple[str, str], str]] = {}
+    places: dict[str, dict[_Place, str]] = {}
     for name, ref in zip(names, refs, strict=True):
         places.setdefault(name, {}).setdefault(_fold_place(ref), ref.location)
     recurring = {name: found for name, found in places.items() if len(found) > 1}
@@ -154,20 +128,23 @@ def name_trees(
         name, found = next(iter(recurring.items()))
         there, here, *_ = found.values()
         raise InputError(
-            f"{here}: tree {name} has another treatment or replicate than in {there}.",
+            f"{here}: tree {name} has another treatment, replicate or plot than in {there}.",
             "Correct it, or give each tree a name of its own.",
         )
     differs = [any(len({k[part] for k in at}) > 1 for at in recurring.values()) for part in (0, 1)]
-    label_of: dict[tuple[str, tuple[str, str]], str] = {}
+    needs_plot = any(len({k[:2] for k in at}) < len(at) for at in recurring.values())
+    label_of: dict[tuple[str, _Place], str] = {}
     labels = []
     trees: dict[str, Tree] = {}
     values: dict[str, dict[Setting, float]] = {}
     for name, ref in zip(names, refs, strict=True):
-        parts = ref.treatment * differs[0], ref.replicate * differs[1], name
+        parts = ref.treatment * differs[0], ref.replicate * differs[1], ref.plot * needs_plot, name
         label = label_of.setdefault((name, _fold_place(ref)), "-".join(filter(None, parts)))
         labels.append(label)
         if label and label not in trees:
-            trees[label] = Tree(name, ref.treatment, ref.replicate, values.setdefault(label, {}))
+            trees[label] = Tree(
+                name, ref.treatment, ref.replicate, values.setdefault(label, {}), ref.plot, ref.row
+            )
         for setting, value in settings.get(ref.location, {}).items():
             if values.setdefault(label, {}).setdefault(setting, value) != value:
                 raise InputError(
@@ -177,5 +154,5 @@ def name_trees(
     return labels, trees, [respelled, renamed]
 
 
-def _fold_place(ref: TreeRef) -> tuple[str, str]:
-    return fold_name(ref.treatment), fold_name(ref.replicate)
+def _fold_place(ref: TreeRef) -> _Place:
+    return fold_name(ref.treatment), fold_name(ref.replicate), fold_name(ref.plot)

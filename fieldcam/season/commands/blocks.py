@@ -75,7 +75,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, is_approved:
     dropped_tags = [
         tag for tag in season.tree_of if tag not in kept_tags and tag not in label_of_tag
     ]
-    is_trial = any(tree.treatment or tree.replicate for tree in route.trees.values())
+    is_trial = any(tree.treatment or tree.replicate or tree.plot for tree in route.trees.values())
     described: list[events.Event] = []
     for label, tree in route.trees.items():
         described += _describe_tree(block, label, tree, is_trial)

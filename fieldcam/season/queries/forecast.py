@@ -131,12 +131,16 @@ def forecast_treatments(
     return summarize_trial(forecasters, find_control(forecasters))
 
 
-def list_newest_groups(store: StoreReader) -> dict[Block, list[Group]]:
-    """Return the groups of each block of the newest season, or raise InputError."""
+def list_newest_groups(store: StoreReader, as_of: date | None = None) -> dict[Block, list[Group]]:
+    """Return the groups of each block of the newest season up to a day, or raise InputError."""
     overviews = {block: load_overview(store, block) for block in store.load_catalog().blocks}
     last_days = {block: day for block in overviews if (day := overviews[block].last_measured)}
     if not last_days:
         raise InputError("No block has been measured yet.", "Walk one, or import a table.")
+    if as_of is not None:
+        last_days = {k: day for k, day in last_days.items() if overviews[k].days[0] <= as_of}
+        if not last_days:
+            raise InputError(f"No block had been measured by {as_of}.", "Choose a later day.")
     newest = max(last_days.values())
     recent = (block for block, day in last_days.items() if newest - day <= MAX_SEASON)
     return {block: overviews[block].groups for block in recent}

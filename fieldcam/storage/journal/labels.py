@@ -151,8 +151,8 @@ def _list_names(tree: TableTree) -> set[str]:
     return {fold_name(bare), fold_name(_name_with_row(tree))} - {""}
 
 
-def _get_place(tree: TableTree) -> tuple[str, str, str]:
-    return fold_name(tree.row), fold_name(tree.treatment), fold_replicate(tree.replicate)
+def _get_place(tree: TableTree) -> tuple[str, ...]:
+    return *map(fold_name, (tree.row, tree.plot, tree.treatment)), fold_replicate(tree.replicate)
 
 
 def _may_be_same(tree: TableTree, other: TableTree) -> bool:

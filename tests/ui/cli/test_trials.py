@@ -130,8 +130,8 @@ def test_bad_options_are_explained(
 
 
 def test_the_rows_name_what_was_not_read(capsys: Capture, tmp_path: Path) -> None:
-    table = write_rows(tmp_path / "t.csv", [row | {"dose": "ab"[row["rep"] % 2]} for row in ROWS])
-    assert "Unread column dose" in succeed(capsys, "forecast", table)
+    table = write_rows(tmp_path / "t.csv", [row | {"soil": "ab"[row["rep"] % 2]} for row in ROWS])
+    assert "Unread column soil" in succeed(capsys, "forecast", table)
 
 
 def make_messy(rows):
@@ -311,6 +311,8 @@ def test_all_leaves_out_an_earlier_season(capsys: Capture, tmp_path: Path, data:
         "East",
         "West",
     ]
+    then = forecast(capsys, "--all", "--data", data, "--as-of", "2025-05-18")
+    assert [k["name"] for k in then["groups"]] == ["Old"]
 
 
 def test_tags_show_their_block_and_tree(capsys: Capture, tmp_path: Path, data: Path) -> None:

@@ -169,7 +169,7 @@ def test_two_laptops_that_import_one_file_agree(farm: Farm) -> None:
     assert not read_sizes(farm.office)
 
 
-@pytest.mark.parametrize("column", ["treatment", "rep"])
+@pytest.mark.parametrize("column", ["treatment", "rep", "row"])
 def test_namesakes_on_two_laptops_add_up(farm: Farm, column: str) -> None:
     store(farm.ann, "gala.csv", make_sizes(1), **{column: "A"})
     store(farm.bob, "gala.csv", make_sizes(2), **{column: "B"})
