@@ -49,16 +49,41 @@ def run_trial(
     sizes_mm = sorted(row["diameter_mm"] for row in rows if row["diameter_mm"] != "fallen")
     assert sorted(size for (size,) in stored if size) == sizes_mm, "5: the imported table"
 
+    _correct_and_extend(rows, laptops, office, sync, folder)
+
     with rng.choice(laptops).opened() as store:
-        withdraw_table(store, "trial.csv", "Trial")
+        for file in "trial.csv", "more.csv":
+            withdraw_table(store, file, "Trial")
     sync()
     with office.opened() as store:
         assert read_table(store) == walked, "6: a treatment or a withdrawn table"
 
 
-def _import(store: Store, folder: Path, rows) -> None:
-    groups = read_groups(write_rows(folder / "trial.csv", rows))
-    import_table(store, "trial.csv", groups, "Trial", {})
+def _correct_and_extend(
+    rows, laptops: list[Laptop], office: Office, sync: Callable[[], None], folder: Path
+) -> None:
+    """Let one crew delete a replicate from the table, while another imports further ones."""
+    kept = [row for row in rows if row["rep"] != 1]
+    more = [row | {"rep": row["rep"] + 2} for row in rows]
+    with laptops[0].opened() as store:
+        _import(store, folder, kept, replaces=True)
+    with laptops[-1].opened() as store:
+        _import(store, folder, more, "more.csv")
+    sync()
+    labels = "treatment, replicate, cluster, fruit, date, diameter_mm"
+    with office.opened() as store:
+        read_table(store)
+        stored = select(store, f"SELECT {labels} FROM fruitlets WHERE block = 'Trial'")
+    expected = [
+        (k["treatment"], str(k["rep"]), k["cluster"], str(k["fruit"]), k["date"], k["diameter_mm"])
+        for k in (*kept, *more)
+        if k["diameter_mm"] != "fallen"
+    ]
+    assert sorted(tuple(k) for k in stored if k[-1]) == sorted(expected), "5: two crews' tables"
+
+
+def _import(store: Store, folder: Path, rows, file="trial.csv", replaces=False) -> None:
+    import_table(store, file, read_groups(write_rows(folder / file, rows)), "Trial", {}, replaces)
 
 
 def _check_treatments(store: Store) -> None:
