@@ -50,10 +50,13 @@ def name_trial_columns(table: HeadedTable, names: Sequence[str]) -> list[str]:
     treatments = [index for index, name in enumerate(names) if is_treatment_heading(name)]
     if not treatments:
         return renamed
+    rates = _read_named(table, names, list(filter(_RATE.fullmatch, names)))
     for number, other in permutations(treatments, 2):
         numbers, labels = _read_column(table, number), _read_column(table, other)
         is_numbered = all(map(str.isdigit, filter(None, numbers)))
-        if is_numbered and any(map(str.isalpha, "".join(labels))) and _are_alike(numbers, labels):
+        with_rates = list(zip(labels, rates, strict=True))
+        is_repeated = _are_alike(numbers, labels) or _are_alike(numbers, with_rates)
+        if is_numbered and is_repeated and any(map(str.isalpha, "".join(labels))):
             renamed[number] = f"{TREATMENT_DETAIL}_{number}"
     for index, name in enumerate(names):
         if name in ("block", "blk") and _is_replicate(table, index, renamed):
