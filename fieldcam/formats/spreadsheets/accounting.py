@@ -28,6 +28,7 @@ from fieldcam.formats.spreadsheets.groups import is_group_heading
 from fieldcam.formats.spreadsheets.headers import (
     REPLICATE,
     ROW,
+    TREATMENT_DETAIL,
     TREE,
     HeadedTable,
     TableRow,
@@ -109,6 +110,7 @@ def drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTabl
         for index, name in enumerate(table.names)
         if name in (*ROW, *TREE, *REPLICATE, *DATE)
         or is_group_heading(name)
+        or name.startswith(TREATMENT_DETAIL)
         or (index, name) == (0, "")
     }
     dropped = ignored | find_summary_rows(table, labels)

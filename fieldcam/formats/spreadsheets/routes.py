@@ -66,7 +66,8 @@ def read_route(path: Path) -> PlannedRoute:
     treatments = list(filter(is_treatment_heading, table.columns))
     kinds = ROW, PLOT, TREE, *([name] for name in treatments), REPLICATE
     columns = list(dict.fromkeys(filter(None, map(table.column, kinds))))
-    totals = find_summary_rows(table, {table.columns[name] for name in columns})
+    details = [name for name in table.columns if name.startswith(TREATMENT_DETAIL)]
+    totals = find_summary_rows(table, {table.columns[name] for name in (*columns, *details)})
     left_out = [
         f"{row.location} is a total, and was left out."
         for row in table.rows
@@ -90,7 +91,7 @@ def read_route(path: Path) -> PlannedRoute:
     if len({bool(tree.treatment) for tree in trees.values()}) > 1:
         notes.append("A treatment repeats only within a tree, so type it for each tree.")
     tags = _parse_tags(table, rows)
-    used = {*columns, table.column(TAG), *find_setting_columns(table)}
+    used = {*columns, *details, table.column(TAG), *find_setting_columns(table)}
     notes += [table.sheet.encoding_note, _check_unused(table, used, labels, refs)]
     stops = tuple(PlannedStop(label, tag) for label, tag in zip(labels, tags, strict=True))
     return PlannedRoute(stops, tuple(filter(None, (*left_out, merged, *notes))), trees)
@@ -106,7 +107,7 @@ def _check_unused(
     treatments = [ref.treatment for ref in refs]
     unused = []
     for name, index in table.columns.items():
-        if name in used or name.startswith(TREATMENT_DETAIL):
+        if name in used:
             continue
         of_tree: dict[str, set[str]] = {label: set() for label in labels}
         for label, row in zip(labels, table.rows, strict=True):

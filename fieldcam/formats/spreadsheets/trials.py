@@ -21,6 +21,7 @@ from fieldcam.formats.spreadsheets.headers import (
     list_place_columns,
 )
 from fieldcam.formats.spreadsheets.patterns import MAX_CODES, is_function
+from fieldcam.formats.spreadsheets.rows import find_summary_rows
 from fieldcam.formats.spreadsheets.sheets import normalize_label
 from fieldcam.types.blocks import fold_replicate
 
@@ -50,6 +51,9 @@ def name_trial_columns(table: HeadedTable, names: Sequence[str]) -> list[str]:
     treatments = [index for index, name in enumerate(names) if is_treatment_heading(name)]
     if not treatments:
         return renamed
+    totals = find_summary_rows(table, set(treatments))
+    filled = (row for row in table.rows if sum(map(bool, row.cells.values())) > 1)
+    table = replace(table, rows=tuple(row for row in filled if row.number not in totals))
     rates = _read_named(table, names, list(filter(_RATE.fullmatch, names)))
     for number, other in permutations(treatments, 2):
         numbers, labels = _read_column(table, number), _read_column(table, other)
@@ -138,11 +142,12 @@ def _join_rate(table: HeadedTable, treatment: str, rate: str) -> HeadedTable:
         return table  # It varies within clusters, as a growth rate does.
     detail = f"{TREATMENT_DETAIL}_{table.columns[rate]}"
     columns = {detail if name == rate else name: index for name, index in table.columns.items()}
+    spellings = {fold_name(name): name for name, _ in reversed(pairs)}
     rows = []
     for row, (name, text) in zip(table.rows, pairs, strict=True):
         cells = {detail if column == rate else column: cell for column, cell in row.cells.items()}
         if len(rates_of[fold_name(name)]) > 1 and (row.cells[treatment] or row.cells[rate]):
-            cells[treatment] = f"{name} {text}".strip()
+            cells[treatment] = f"{spellings[fold_name(name)]} {text}".strip()
         rows.append(replace(row, columns=columns, cells=cells))
     names = tuple(detail if name == rate else name for name in table.names)
     return replace(table, names=names, columns=columns, rows=tuple(rows))

@@ -63,7 +63,7 @@ def test_two_rates_are_two_treatments_in_a_table_and_in_a_route(tmp_path: Path) 
 
 
 def test_each_rate_may_have_a_treatment_number_of_its_own(tmp_path: Path) -> None:
-    lines = "1,Control,0,1,1", "2,NAA,5,2,2", "3,NAA,15,3,3"
+    lines = "1,Control,0,1,1", "2,NAA,5,2,2", "3,NAA.,15,3,3", "Total,,,,3"
     trees = read_route(save(tmp_path, "Trt No.,treatment,rate,tree,tag", *lines)).trees
     assert [tree.treatment for tree in trees.values()] == ["Control", "NAA 5", "NAA 15"]
 
