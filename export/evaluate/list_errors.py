@@ -50,7 +50,7 @@ def list_events(cluster: PassedCluster) -> Iterator[Event]:
     """Yield each chance that a cluster's two scans had to err, with its outcome."""
     first = _choose_rows(cluster, DAYS[0], {})
     second = _choose_rows(cluster, DAYS[1], first)
-    later = cluster.lists[to_visit_date(DAYS[1])]
+    later = cluster.rated_lists[to_visit_date(DAYS[1])]
     for day, rows in zip(DAYS, (first, second), strict=True):
         yield from _list_scan_events(cluster, day, rows)
 
@@ -98,7 +98,7 @@ def _choose_rows(
 ) -> dict[int, ListedFruitlet]:
     """Return each listed fruitlet's row by its true ID: its earlier one, or the best seen."""
     rows: dict[int, ListedFruitlet] = {}
-    listed = cluster.lists[to_visit_date(day)].fruitlets
+    listed = cluster.rated_lists[to_visit_date(day)].fruitlets
     for row in sorted(listed, key=lambda each: -len(each.refs)):
         if (owner := cluster.find_owner(row)) is None:
             continue
@@ -110,5 +110,5 @@ def _choose_rows(
 def _find_strays(
     cluster: PassedCluster, day: int, rows: Mapping[int, ListedFruitlet]
 ) -> list[ListedFruitlet]:
-    listed = cluster.lists[to_visit_date(day)].fruitlets
+    listed = cluster.rated_lists[to_visit_date(day)].fruitlets
     return [each for each in listed if each.refs and each not in rows.values()]

@@ -69,6 +69,11 @@ class PassedCluster:
         scans = [scan for scan in self.scans if scan.views]
         return list_visits(track_fruitlets(scans, self.association))
 
+    @property
+    def rated_lists(self) -> dict[date, FruitletList]:
+        """The lists between which the rates are taken. The second may have revised the first."""
+        return self.lists | self.finished_lists
+
     def identify(self, view: View, found: Detection) -> ShownFruitlet | None:
         """Return the cluster's fruitlet that a detection lies on, if any."""
         offsets = {
@@ -139,7 +144,7 @@ def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
 
 
 def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
-    first, last = (cluster.lists[to_visit_date(day)] for day in DAYS)
+    first, last = cluster.rated_lists.values()
     before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
     owners = {row.number: cluster.find_owner(row) for row in first.fruitlets}
     right = set()
@@ -188,7 +193,7 @@ def _explain_loss(cluster: PassedCluster, fruitlet: int) -> str:
             for row in listed.fruitlets
             if row.diameter_mm and cluster.find_owner(row) == fruitlet
         }
-        for listed in cluster.lists.values()
+        for listed in cluster.rated_lists.values()
     )
     if not (before and after):
         return "tracker, not listed with a size on one day"

@@ -10,6 +10,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from typing import Self
 
 import numpy as np
 from scipy.special import betaln, expit, gammaln
@@ -70,6 +71,12 @@ class ExpectedFruitlet:
     was_present: bool
     """Whether the last visit saw it on the tree."""
     embeddings: Embeddings
+
+    @classmethod
+    def from_landmark(cls, landmark: Landmark, days: int) -> Self:
+        """Return what to expect of a landmark that was seen some days ago."""
+        place = landmark.center_mm, landmark.covariance_mm2
+        return cls(*place, landmark.sighting, days, 0.0, True, landmark.embeddings)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -161,18 +168,7 @@ def match_discarded_pass(
     now = fuse_views(views)
     if not before.target or not now.landmarks:
         return {}
-    predicted = [
-        ExpectedFruitlet(
-            landmark.center_mm,
-            landmark.covariance_mm2,
-            landmark.sighting,
-            0,
-            0.0,
-            True,
-            landmark.embeddings,
-        )
-        for landmark in before.target
-    ]
+    predicted = [ExpectedFruitlet.from_landmark(landmark, 0) for landmark in before.target]
     matching = match_visit(predicted, before.tag, now, days=0, stated={})
     followed = {}
     for landmark, probabilities in zip(before.target, matching.probabilities, strict=True):

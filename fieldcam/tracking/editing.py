@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.fusion import fuse_views, is_usable
-from fieldcam.tracking.listing import list_fruitlets
+from fieldcam.tracking.listing import apply_revisions, list_fruitlets
 from fieldcam.tracking.reconstruction import locate_rows
 from fieldcam.tracking.tracker import complete_scans
 from fieldcam.tracking.tracks import FIRST_OUTLINE_ID, ScanInput, View, find_refs, locate_refs
@@ -52,7 +52,9 @@ class EditableList:
     @property
     def scan(self) -> ScanInput:
         """The list's scan, whose `stored` is the result of the edits."""
-        return next(scan for scan in self.scans if scan.day == self.day)
+        scan = next(scan for scan in self.scans if scan.day == self.day)
+        stored = apply_revisions({other.day: other.stored for other in self.scans})[self.day]
+        return dataclasses.replace(scan, stored=stored)
 
     def select(self, day: date) -> Self:
         """Return the list of another of the cluster's scans."""

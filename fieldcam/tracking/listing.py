@@ -26,11 +26,20 @@ StoredLists = Mapping[date, StoredList]
 """The list of each of a cluster's scans, in date order."""
 
 
+def apply_revisions(lists: StoredLists) -> dict[date, StoredList]:
+    """Return some lists, with the first one as a later one has revised it."""
+    revised = dict(lists)
+    for revision in filter(None, (stored.revision for stored in lists.values())):
+        if revision.applies_to(lists.get(revision.day)):
+            revised[revision.day] = revision.stored
+    return revised
+
+
 def select_known(lists: StoredLists) -> dict[date, StoredList]:
     """Return the measured and the bare lists, with a first visit that a later one has settled."""
     settled = {stored.review.settles for stored in lists.values()}
     known = {}
-    for day, stored in lists.items():
+    for day, stored in apply_revisions(lists).items():
         if day in settled:
             review = replace(stored.review, outcome=ScanOutcome.MEASURED, ambiguity=None)
             known[day] = replace(stored, review=review)
@@ -102,10 +111,15 @@ def list_fruitlets(lists: StoredLists, day: date) -> FruitletList:
         is_confirmed=stored.confirmation is not None and not review.disagreements,
         disagreements=review.disagreements,
         compared_with=max(photographed, default=None),
-        next_number=max((other.last_number for other in lists.values()), default=0) + 1,
+        revised_on=next((on for on in lists if _revises(lists[on], stored)), None),
+        next_number=max((other.last_number for other in (*lists.values(), stored)), default=0) + 1,
         is_complete=review.is_complete,
     )
     return _add_steps(listed, guidance)
+
+
+def _revises(later: StoredList, shown: StoredList) -> bool:
+    return later.revision is not None and later.revision.stored is shown
 
 
 def is_finished(listed: FruitletList, angles: int) -> bool:

@@ -60,8 +60,9 @@ class Proposal:
         The numbers of an edited list are not given out again, because they may be on the fruit.
         """
         if number is None or self.get_track(number) is not None:
-            scans = *self.earlier, self.scan
-            last = max((scan.stored.last_number for scan in scans if scan.is_touched), default=0)
+            lists = (scan.stored for scan in (*self.earlier, self.scan))
+            edited = (stored for stored in lists if stored.views or stored.removed)
+            last = max((stored.last_number for stored in edited), default=0)
             used = {row.number for row in (*self.rows.values(), *self.scan.stored.rows)}
             number = next(candidate for candidate in count(last + 1) if candidate not in used)
         # A removed fruit has no track, so any new one may be it.

@@ -247,6 +247,10 @@ class Reconstruction:
         _, members = self._estimate_membership({*known_members, *self.stated})
         return members
 
+    def weigh_members(self, log_odds: F64) -> tuple[dict[Landmark, float], list[Landmark]]:
+        """Return `membership` and `target`, given another visit's (N,) evidence for each."""
+        return self._estimate_membership(self.stated, log_odds)
+
     @cached_property
     def _false_positive_log_odds(self) -> F64:
         """The (N,) log odds that each landmark is a false positive, such as a round leaf.
@@ -276,7 +280,7 @@ class Reconstruction:
         return self._estimate_membership(self.stated)
 
     def _estimate_membership(
-        self, known_members: Collection[Landmark]
+        self, known_members: Collection[Landmark], log_odds: F64 | float = 0.0
     ) -> tuple[dict[Landmark, float], list[Landmark]]:
         """Return each landmark's probability of belonging to the cluster, and the members."""
         landmarks = self.landmarks
@@ -289,7 +293,7 @@ class Reconstruction:
             stalks=list(self.stalks.values()),
             diameter_mm=median(landmark.diameter_mm for landmark in landmarks),
             prior=self._build_target_prior(),
-            log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, 0.0),
+            log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, log_odds),
             false_positive_log_odds=self._false_positive_log_odds,
         )
         probabilities = dict(zip(landmarks, estimates.tolist(), strict=True))

@@ -4,8 +4,8 @@ It only proposes. Of a list that exists already, it fills in what an edit has le
 the rest. Sizes are proposed again only if the scan has other results, and links only if the
 earlier visits have. What a person has stated stays even then.
 
-A scan is linked only to those before it whose outcome is known, so a new visit never changes the
-links of an earlier one, and a failed or ambiguous scan is no reference for the next.
+A scan is linked only to those before it whose outcome is known, so a failed or ambiguous scan is no
+reference for the next. What a second visit learns about the first is stored with the second's list.
 """
 
 import dataclasses
@@ -22,11 +22,12 @@ from fieldcam.tracking.listing import list_fruitlets, select_known
 from fieldcam.tracking.outcomes import review_list
 from fieldcam.tracking.proposal import Proposal
 from fieldcam.tracking.reconstruction import Reconstruction
+from fieldcam.tracking.revision import revise_members
 from fieldcam.tracking.sheets import add_sheet
 from fieldcam.tracking.tracks import Association, ScanInput, SizeRule
 from fieldcam.types import DetectionRef, Presence
 from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
-from fieldcam.types.stored_lists import UNTOUCHED, StoredList, compute_digest
+from fieldcam.types.stored_lists import UNTOUCHED, Revision, StoredList, compute_digest
 
 CLEAR_MATCH_PROBABILITY = 0.999
 """A scan settles an ambiguous first visit if the two show one cluster with this probability."""
@@ -89,18 +90,8 @@ def propose_list(
     scan = dataclasses.replace(scan, stored=draft if fuse_views(scan.views).poses else UNTOUCHED)
 
     was_bare = bool(earlier) and earlier[-1].stored.review.leaves_bare
-    open_visits = [first for first in earlier if first.stored.review.may_be_settled and not known]
-    settled = [first for first in open_visits if first.day == draft.review.settles]
-    stored, _ = _propose(scan, known, was_bare, rule)
-    for first in settled or (open_visits if stored.is_known else ()):
-        joined, same_cluster = _propose(scan, [first], was_bare, rule)
-        # If the first visit changed which fruit is listed today, it would be of a neighbor.
-        is_same = same_cluster >= CLEAR_MATCH_PROBABILITY and _list_refs(joined) == _list_refs(
-            stored
-        )
-        if joined.is_known and (settled or is_same):
-            stored = replace(joined, review=replace(joined.review, settles=first.day))
-            break
+    stored = _propose_with_revision(scan, earlier, was_bare, rule)
+    stored = stored or _propose_with_settling(scan, earlier, was_bare, rule)
 
     unaided = draft.review.unaided if scan.is_touched else _count_photographed(stored)
     if unaided is None:
@@ -112,6 +103,50 @@ def propose_list(
         linked_to=_digest_visits(known),
         review=replace(stored.review, unaided=unaided if scan.source.is_camera else None),
     )
+
+
+def _propose_with_revision(
+    scan: ScanInput, earlier: Sequence[ScanInput], was_bare: bool, rule: SizeRule
+) -> StoredList | None:
+    """Return a second visit's list together with a better first one, if there is any."""
+    firsts = _list_known(earlier) or _list_unsettled(earlier)[-1:]
+    if len(firsts) != 1:
+        return None
+    (first,) = firsts
+    revision = scan.stored.revision
+    is_new = scan.stored.measured_on is None and not scan.is_touched
+    if is_new and not (first.is_touched or first.has_counted_fruit):
+        if (draft := revise_members(first, scan)) is None:
+            return None
+        revised, _ = _propose(dataclasses.replace(first, stored=draft), [], False, rule)
+        review = replace(revised.review, unaided=len(revised.rows))
+        revision = Revision(first.day, replace(revised, review=review))
+    if revision is None or revision.day != first.day or not revision.applies_to(first.stored):
+        return None
+    first = dataclasses.replace(first, stored=revision.stored)
+    joined, same_cluster = _propose(scan, [first], was_bare, rule)
+    is_clear = same_cluster >= CLEAR_MATCH_PROBABILITY or not is_new
+    if not (first.stored.is_known and joined.is_known and is_clear):
+        return None
+    return replace(joined, revision=revision)
+
+
+def _propose_with_settling(
+    scan: ScanInput, earlier: Sequence[ScanInput], was_bare: bool, rule: SizeRule
+) -> StoredList:
+    """Return a scan's list, which continues an ambiguous first one that clearly has its fruit."""
+    known = _list_known(earlier)
+    open_visits = [] if known else _list_unsettled(earlier)
+    settled = [first for first in open_visits if first.day == scan.stored.review.settles]
+    stored, _ = _propose(scan, known, was_bare, rule)
+    for first in settled or (open_visits if stored.is_known else ()):
+        joined, same_cluster = _propose(scan, [first], was_bare, rule)
+        # If the first visit changed which fruit is listed today, it would be of a neighbor.
+        is_same_fruit = _list_refs(joined) == _list_refs(stored)
+        is_clear = is_same_fruit and same_cluster >= CLEAR_MATCH_PROBABILITY
+        if joined.is_known and (settled or is_clear):
+            return replace(joined, review=replace(joined.review, settles=first.day))
+    return stored
 
 
 def _propose(
@@ -135,7 +170,7 @@ def _propose(
             proposal.update(track, presence=Presence.FALLEN, fall_probability=1.0)
     review = review_list(proposal, reconstruction, fits, was_bare)
     rows = tuple(sorted(proposal.rows.values(), key=lambda row: row.number or 0))
-    stored = replace(scan.stored, rows=rows, review=review, guidance=None)
+    stored = replace(scan.stored, rows=rows, review=review, guidance=None, revision=None)
     if not review.used:
         return stored, same_cluster
     lists = {other.day: _as_known(other.stored) for other in earlier} | {scan.day: stored}
@@ -150,7 +185,12 @@ def _as_known(stored: StoredList) -> StoredList:
 
 def _list_known(earlier: Sequence[ScanInput]) -> list[ScanInput]:
     known = select_known({scan.day: scan.stored for scan in earlier})
-    return [scan for scan in earlier if scan.day in known]
+    scans = (scan for scan in earlier if scan.day in known)
+    return [dataclasses.replace(scan, stored=known[scan.day]) for scan in scans]
+
+
+def _list_unsettled(earlier: Sequence[ScanInput]) -> list[ScanInput]:
+    return [scan for scan in earlier if scan.stored.review.may_be_settled]
 
 
 def _is_kept(stored: StoredList, scan: ScanInput) -> bool:

@@ -226,6 +226,8 @@ class FruitletList:
     disagreements: tuple[Disagreement, ...] = ()
     compared_with: date | None = None
     """The last earlier day whose list counts and has photographed fruit."""
+    revised_on: date | None = None
+    """The day of a later visit by which the tracker has chosen its members again."""
     next_number: int = 1
     """A number that none of the cluster's fruitlets has had on any visit."""
     counted: int | None = None

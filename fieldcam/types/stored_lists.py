@@ -241,6 +241,19 @@ class Guidance(msgspec.Struct, frozen=True, omit_defaults=True):
     rings: tuple[Ring, ...] = ()
 
 
+class Revision(msgspec.Struct, frozen=True):
+    """A first visit's list, with the members that the tracker chose after seeing the second."""
+
+    day: date
+    stored: StoredList
+
+    def applies_to(self, first: StoredList | None) -> bool:
+        """Return whether that day's list is still the tracker's guess from the same photos."""
+        if first is None or first.views:
+            return False
+        return first.measured_on == self.stored.measured_on
+
+
 class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
     """One scan's list. The empty value leaves everything to the tracker."""
 
@@ -267,6 +280,8 @@ class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
     """The digest of the earlier visits' results, on which the tracker's links rest."""
     review: Review = Review()
     guidance: Guidance | None = None
+    revision: Revision | None = None
+    """The earlier list that this one continues, if that is not the one which its own day stored."""
 
     @property
     def members(self) -> list[StoredRow]:

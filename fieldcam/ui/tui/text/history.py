@@ -23,12 +23,15 @@ def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:
     absent = Counter(row.presence for row in rows if row.presence not in present)
     sizes_mm = sorted(row.diameter_mm for row in rows if row.diameter_mm)
     sizes = [f"{size_mm:.1f}" for size_mm in sizes_mm]
+    notes = [f"{n} {PRESENCE_LABELS[state]}" for state, n in absent.items()]
+    if listed.revised_on:
+        notes.append(f"revised on {format_day(listed.revised_on)}")
     return (
         when,
         photos,
         str(listed.count(*present)),
         f"{mean(sizes_mm):.1f}" if sizes else "",
-        "  ".join([*sizes, *(f"{n} {PRESENCE_LABELS[state]}" for state, n in absent.items())]),
+        "  ".join([*sizes, *notes]),
     )
 
 
