@@ -19,6 +19,7 @@ import torch
 
 from export.common import open_process_pool
 from export.convert import stereo as stereo_files
+from export.convert.manifest import encode_json
 from export.convert.quantize import quantize_folder
 from export.convert.segmentation import BUNDLED_WEIGHTS, export_network
 from export.data import render_orchard
@@ -41,7 +42,7 @@ from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
 from export.train import calibration
 from export.train.detector import train_detector
 from export.train.labeling import complete_labels
-from export.train.loop import choose_device
+from export.train.loop import choose_device, compute_fingerprint
 from export.train.masks import train_masks
 from export.train.recipe import Recipe
 from export.train.segmentation import load_start
@@ -149,9 +150,9 @@ class Training:
         without_frames = bank.leave_out(len(sources) - 1)
         backbone = load_features()
         train_detector(model.detector, backbone, without_frames, recipe.schedule, self._checkpoints)
-        save_weights(model, {}, self.work / f"detector-{BEFORE_FRAMES}.safetensors")
+        save_weights(model, {}, self._made / f"detector-{BEFORE_FRAMES}.safetensors")
         train_detector(model.detector, backbone, bank, recipe.last_schedule, self._checkpoints)
-        save_weights(model, {}, self.work / f"detector-{FINAL}.safetensors")
+        save_weights(model, {}, self._made / f"detector-{FINAL}.safetensors")
 
     def masks(self) -> None:
         """Train the mask branch."""
@@ -186,12 +187,12 @@ class Training:
             "recipe": msgspec.to_builtins({"renders": renders, "stereo": recipe}),
         }
         stereo_files.export_network(
-            network, recipe.iterations, recipe.least_confidence, metadata, self.work / FINAL
+            network, recipe.iterations, recipe.least_confidence, metadata, self._made / FINAL
         )
 
     def spurs(self) -> None:
         """Render the spur network's scenes, train it, and convert it."""
-        train_spurs(self.recipe.spurs, self.work / "spurs", self._checkpoints, self.work / FINAL)
+        train_spurs(self.recipe.spurs, self.work / "spurs", self._checkpoints, self._made / FINAL)
 
     def calibrate(self) -> None:
         """Convert Mask R-CNN, and fit the edge bias and the stated sd of a new mask branch.
@@ -211,11 +212,11 @@ class Training:
     def quantize(self) -> None:
         """Make the 8-bit copy of the stereo network."""
         pairs = [path for _, path in self._list_pairs()]
-        quantize_folder(self.work / FINAL, self.work / FINAL / Precision.INT8, pairs)
+        quantize_folder(self._made / FINAL, self._made / FINAL / Precision.INT8, pairs)
 
     def evaluate(self) -> None:
         """Print the figures on the real images that the networks were not trained on."""
-        final, before = (find_models(named=self.work / name) for name in (FINAL, BEFORE_FRAMES))
+        final, before = (find_models(named=self._made / name) for name in (FINAL, BEFORE_FRAMES))
         photos = match_photos(final.segmentation, self.real / "fruitlet_photos", Split.TEST)
         print(format_photo_table(list(photos), final.segmentation))
         frames = measure_frames(replace(before, stereo=final.stereo), self.real / "fruitlets")
@@ -224,7 +225,9 @@ class Training:
 
     def bundle(self) -> None:
         """Replace the bundled networks by those that were made. The others stay."""
-        made = self.work / FINAL
+        made = self._made / FINAL
+        if not made.exists():
+            raise InputError("This recipe has made no network yet.", "Run the other stages first.")
         for folder in (made, made / Precision.INT8):
             if not (folder / MANIFEST_NAME).exists():
                 continue
@@ -232,9 +235,15 @@ class Training:
             for path in folder.glob("*.onnx"):
                 shutil.copy(path, target)
             old, new = (json.loads((at / MANIFEST_NAME).read_bytes()) for at in (target, folder))
-            write_durably(target / MANIFEST_NAME, json.dumps(old | new, indent=2).encode() + b"\n")
+            write_durably(target / MANIFEST_NAME, encode_json(old | new))
         if (weights := made / BUNDLED_WEIGHTS.name).exists():
             shutil.copy(weights, BUNDLED_WEIGHTS)
+
+    @property
+    def _made(self) -> Path:
+        """The folder of this recipe's networks, so that those of another are never bundled."""
+        start_sha256 = self.start and hash_file(self.start)
+        return self.work / f"run-{compute_fingerprint([self.recipe, start_sha256])}"
 
     @property
     def _completed_labels(self) -> Path:
@@ -242,7 +251,7 @@ class Training:
 
     @property
     def _masks(self) -> Path:
-        return self.work / "masks.safetensors"
+        return self._made / "masks.safetensors"
 
     @property
     def _checkpoints(self) -> Path:
@@ -282,7 +291,7 @@ class Training:
 
     def _fit_calibration(self, masks: MaskBranch) -> dict[str, Any]:
         self._convert(FINAL, masks, {})
-        models = find_models(named=self.work / FINAL)
+        models = find_models(named=self._made / FINAL)
         pairs = [path for _, path in self._list_pairs()]
         rendered = list(calibration.measure_rendered_errors(Pipeline.from_models(models), pairs))
         photos = match_photos(models.segmentation, self.real / "fruitlet_photos", Split.CALIBRATION)
@@ -296,7 +305,7 @@ class Training:
 
     def _convert(self, name: str, masks: MaskBranch, fitted: dict[str, Any]) -> None:
         """Join a detector with a mask branch, and write their files to the folder of its name."""
-        model, _ = load_weights(self.work / f"detector-{name}.safetensors")
+        model, _ = load_weights(self._made / f"detector-{name}.safetensors")
         model.masks = masks
         if self.start:
             initial = self._load_start().detector.state_dict()
@@ -316,5 +325,5 @@ class Training:
             "start_sha256": self.start and hash_file(self.start),
             "recipe": {part: recipe[part] for part in parts},
         }
-        save_weights(model, metadata, self.work / name / BUNDLED_WEIGHTS.name)
-        get_sidecar_path(export_network(model, metadata, self.work / name)).unlink()
+        save_weights(model, metadata, self._made / name / BUNDLED_WEIGHTS.name)
+        get_sidecar_path(export_network(model, metadata, self._made / name)).unlink()

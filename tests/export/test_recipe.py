@@ -76,10 +76,14 @@ def test_tiny_recipe_makes_every_network(few_photos, tmp_path, monkeypatch, caps
     labeled = json.loads((tmp_path / "work/labels/fruitlet_photos.json").read_text())["images"]
     assert [Path(each["file_name"]).stem for each in labeled] == ["1707", "1708", "1985"]
 
-    weights = (tmp_path / "work/masks.safetensors").read_bytes()
+    (masks,) = tmp_path.glob("work/*/masks.safetensors")
+    weights = masks.read_bytes()
     assert main([*command, "--stages", "masks"]) == 0
     assert "Training" not in capsys.readouterr().err
-    assert (tmp_path / "work/masks.safetensors").read_bytes() == weights
+    assert masks.read_bytes() == weights
+    recipe.write_text(text.replace("steps = 2", "steps = 3"))
+    assert main([*command, "--stages", "bundle"]) == 2
+    assert "made no network" in capsys.readouterr().err
 
 
 def measure_one_tag(models, folder, measure=stages.measure_frames):
