@@ -70,10 +70,15 @@ class OnnxFeatures(nn.Module):
         return torch.stack([torch.from_numpy(each) for each in features])
 
 
+def is_bundled(name: str, blocks: tuple[int, ...]) -> bool:
+    """Return whether some blocks of a model give the features of the backbone's file."""
+    return (name, blocks) == (BUNDLED_MODEL, BUNDLED_BLOCKS)
+
+
 def load_features(
     name: str = BUNDLED_MODEL, blocks: tuple[int, ...] = BUNDLED_BLOCKS, patch_px: int = PATCH_PX
 ) -> Dinov2Features | OnnxFeatures:
     """Return DINOv2 for training. On a CPU, the bundled 8-bit file is its fastest form."""
-    if (name, blocks) == (BUNDLED_MODEL, BUNDLED_BLOCKS) and not torch.cuda.is_available():
+    if is_bundled(name, blocks) and not torch.cuda.is_available():
         return OnnxFeatures(patch_px)
     return Dinov2Features(name, blocks, patch_px)

@@ -10,15 +10,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import torch
 from torch import Tensor, nn
 
 from export.data.segmentation.augment import brighten
 from export.data.segmentation.bank import Bank, Source
 from export.data.segmentation.fruitlet_photos import FruitletPhoto
-from export.data.segmentation.windows import Window, to_box_array
-from export.models.backbone import BUNDLED_BLOCKS, BUNDLED_MODEL, load_features
+from export.data.segmentation.windows import Window, list_surroundings
+from export.models.backbone import is_bundled, load_features
 from export.models.detector import PATCH_UNITS, Detector, DetectorShape
 from export.models.detector_loss import Targets, match_boxes
 from export.train.detector import train_detector
@@ -44,8 +43,9 @@ def complete_labels(
     """
     torch.manual_seed(recipe.schedule.seed)
     backbone = load_features(recipe.dinov2.name, recipe.dinov2.blocks, recipe.patch_px)
-    is_bundled = (recipe.dinov2.name, recipe.dinov2.blocks) == (BUNDLED_MODEL, BUNDLED_BLOCKS)
-    teacher = start if start and is_bundled else Detector(DetectorShape(features=backbone.channels))
+    teacher = start
+    if teacher is None or not is_bundled(recipe.dinov2.name, recipe.dinov2.blocks):
+        teacher = Detector(DetectorShape(features=backbone.channels))
     device = choose_device()
     sources = [
         Source(photo.read() for photo in photos if photo.outlines),
@@ -75,8 +75,7 @@ def _read_main_cluster(photo: FruitletPhoto) -> Window:
     height, width = window.labels.shape
     x0, y0 = window.boxes[:, :2].min(axis=0) - LABELED_MARGIN_PX
     x1, y1 = window.boxes[:, 2:].max(axis=0) + LABELED_MARGIN_PX
-    around = (0, 0, x0, height), (x1, 0, width, height), (0, 0, width, y0), (0, y1, width, height)
-    return replace(window, unknown=np.maximum(to_box_array(around), 0))
+    return replace(window, unknown=list_surroundings((x0, y0, x1, y1), width, height))
 
 
 @torch.no_grad()

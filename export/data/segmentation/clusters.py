@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 
 from export.data.frames import FRAME_CAMERA, Frame
-from export.data.segmentation.windows import Window
+from export.data.segmentation.windows import Window, list_surroundings
 from fieldcam.formats.images import read_image
 from fieldcam.types import Floats, ImageU8, Region
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
@@ -59,7 +59,7 @@ def cut_cluster(
     width, height = round(region.width * zoom), round(region.height * zoom)
     resized = cv2.resize(image[region.slices], (width, height), interpolation=cv2.INTER_AREA)
     x0, y0, x1, y1 = ((labeled.x0, labeled.y0, labeled.x1, labeled.y1) - origin) * zoom
-    around = (0, 0, x0, height), (x1, 0, width, height), (0, 0, width, y0), (0, y1, width, height)
+    around = list_surroundings((x0, y0, x1, y1), width, height)
     return Window(
         np.asarray(resized, np.uint8),
         np.zeros((height, width), np.uint8),

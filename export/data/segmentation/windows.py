@@ -44,6 +44,13 @@ def to_box_array(boxes: Sequence[Box] = ()) -> F32:
     return np.array(boxes, np.float32).reshape(-1, 4)
 
 
+def list_surroundings(box: Box, width: int, height: int) -> F32:
+    """Return four boxes that cover an image, except for one box."""
+    x0, y0, x1, y1 = box
+    around = (0, 0, x0, height), (x1, 0, width, height), (0, 0, width, y0), (0, y1, width, height)
+    return np.maximum(to_box_array(around), 0)
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Window:
     """One image with its fruit masks, box-only labels and ignore regions."""
