@@ -52,7 +52,9 @@ CHANCE_PER_MM3 = 8e-6
 SURVIVAL_BETA = 3.0, 1.0
 """The beta distribution of the fraction of a cluster's fruitlets that the next visit finds."""
 SAME_CLUSTER_LOG_ODDS = 8.0
-"""The prior log odds that two visits show one cluster, tuned for equal error rates."""
+"""The prior log odds that two visits show one cluster."""
+MAX_NEIGHBORS_LOG_ODDS = 4.0
+"""The most that recognized neighbors add to those. Rendered ones change less than real ones."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -88,6 +90,8 @@ class VisitMatching:
     pose: Pose
     same_cluster: float
     """The probability that the reconstruction shows the same cluster as the earlier visits."""
+    log_evidence: float
+    """As in `Matching`."""
 
 
 def match_visit(
@@ -151,7 +155,26 @@ def match_visit(
         same_cluster = match_visit(predicted, tag, reconstruction, days, stated).same_cluster
     else:
         same_cluster = _compute_same_cluster_probability(matching, predicted, reconstruction)
-    return VisitMatching(matching.probabilities, matching.pose, same_cluster)
+    return VisitMatching(matching.probabilities, matching.pose, same_cluster, matching.log_evidence)
+
+
+def weigh_neighbors(
+    members: Sequence[ExpectedFruitlet],
+    neighbors: Sequence[ExpectedFruitlet],
+    tag: TagPose | None,
+    reconstruction: Reconstruction,
+    days: int,
+) -> float:
+    """Return what the fruit around a cluster adds to the log odds that a visit shows it again.
+
+    A few fruitlets fit another cluster's by chance, but their neighbors then do not. The other
+    arguments are as for `match_visit`.
+    """
+    alone, together = (
+        match_visit(expected, tag, reconstruction, days, stated={}).log_evidence
+        for expected in (members, [*members, *neighbors])
+    )
+    return min(together - alone, MAX_NEIGHBORS_LOG_ODDS)
 
 
 @lru_cache(maxsize=8)

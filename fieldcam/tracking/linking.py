@@ -10,10 +10,17 @@ from dataclasses import replace
 import numpy as np
 from msgspec import structs
 from scipy.optimize import linear_sum_assignment
+from scipy.special import expit, logit
 
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
-from fieldcam.tracking.association import BENT_SD_MM, ExpectedFruitlet, VisitMatching, match_visit
+from fieldcam.tracking.association import (
+    BENT_SD_MM,
+    ExpectedFruitlet,
+    VisitMatching,
+    match_visit,
+    weigh_neighbors,
+)
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import (
     MIN_FALLEN_PROBABILITY,
@@ -33,12 +40,20 @@ from fieldcam.tracking.tracks import (
     locate_refs,
 )
 from fieldcam.types import Answer, Presence, Sighting, SizeSource
-from fieldcam.types.fruitlet_lists import Disagreement
+from fieldcam.types.fruitlet_lists import FIRST_VISIT_VIEWS, Disagreement
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.types.stored_lists import Author, Link, StoredRow
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
+MIN_SAME_CLUSTER_PROBABILITY = 0.98
+"""If a loop is less surely of the last visit's cluster, the operator is asked.
+
+About 2% of other clusters pass. One or two photos need only as much as a match does, because real
+clusters fit themselves badly in those.
+"""
+CERTAIN_PROBABILITY = 0.9999
+"""Fruit that fits the last visit this well needs no evidence from its neighbors."""
 SWAP_SCORE = 1e-6
 """The two partners that a person's match leaves over are paired, if neither has a better one."""
 MAX_RELATIVE_SD = 0.2
@@ -252,11 +267,28 @@ class Linker:
     def _last_photos(self) -> ScanInput:
         return next(scan for scan in reversed(self._proposal.earlier) if scan.stored.review.used)
 
+    @property
+    def _unlisted(self) -> tuple[StoredRow, ...]:
+        """The fruit which the last visit saw, but did not list."""
+        guidance = self._last_photos.stored.guidance
+        return guidance.unlisted if guidance else ()
+
+    def _add_neighbors(self, same_cluster: float) -> float:
+        """Return the probability that the views show the same cluster, given its neighbors too."""
+        last = self._last_photos
+        sized = [Track(0, {last.day: row}) for row in self._unlisted if row.diameter_mm]
+        if not sized or same_cluster > CERTAIN_PROBABILITY:
+            return same_cluster
+        members, neighbors = (list(map(self._predict, each)) for each in (self._placed, sized))
+        days = (self._scan.day - last.day).days
+        unedited = fuse_views(self._scan.views)  # An edit hides the neighbors.
+        log_odds = weigh_neighbors(members, neighbors, last.stored.review.tag, unedited, days)
+        return float(expit(logit(same_cluster) + log_odds))
+
     def _recognize_unlisted(self) -> dict[Landmark, StoredRow]:
         """Return the landmarks that are fruit which the last visit saw, but did not list."""
         last = self._last_photos
-        unlisted = last.stored.guidance.unlisted if last.stored.guidance else ()
-        if not unlisted:
+        if not (unlisted := self._unlisted):
             return {}
         matching = self._match_visit({}, [Track(0, {last.day: row}) for row in unlisted])
         is_recognized = matching.probabilities[len(self._placed) :] >= MIN_MATCH_CONFIDENCE
@@ -272,9 +304,13 @@ class Linker:
         self.same_cluster = matching.same_cluster if self.reconstruction.target else 0.0
         # A statement about one row says nothing about the whole cluster. Nor does it raise a doubt
         # about a list that did fit, while any of its links remain.
-        same_cluster = 1.0 if self._is_called_same() else matching.same_cluster
+        same_cluster = 1.0 if self._is_called_same() else self._add_neighbors(matching.same_cluster)
+        view_count = min(len(self.reconstruction.poses), len(self._last_photos.stored.review.used))
+        is_loop = view_count >= FIRST_VISIT_VIEWS
+        needed = MIN_SAME_CLUSTER_PROBABILITY if is_loop else MIN_MATCH_CONFIDENCE
         if self._draft.linked_to is not None and any(self._links.values()):
-            same_cluster = max(same_cluster, MIN_MATCH_CONFIDENCE)
+            needed = MIN_MATCH_CONFIDENCE
+            same_cluster = max(same_cluster, needed)
         elif not self._is_called_same():
             # A neighbor fits by chance now and then, but it fits its own last place far better.
             self._recognized = self._recognize_unlisted()
@@ -282,7 +318,7 @@ class Linker:
             was_unlisted = [k in self._recognized for k in self.reconstruction.landmarks]
             if 2 * linked @ was_unlisted > linked.sum():
                 same_cluster = 0.0
-        self.fits = same_cluster >= MIN_MATCH_CONFIDENCE
+        self.fits = same_cluster >= needed
 
         matches, matching = self._assign(matching)
         landmarks = self.reconstruction.landmarks

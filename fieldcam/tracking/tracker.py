@@ -30,7 +30,7 @@ from fieldcam.types.fruitlet_lists import Ambiguity, Disagreement, ScanOutcome
 from fieldcam.types.stored_lists import UNTOUCHED, Revision, StoredList, compute_digest
 
 CLEAR_MATCH_PROBABILITY = 0.999
-"""A scan settles an ambiguous first visit if the two show one cluster with this probability."""
+"""A scan settles or revises a first visit if the two show one cluster with this probability."""
 
 
 def track_fruitlets(
