@@ -47,6 +47,11 @@ FIRST_OUTLINE_ID = 1000
 """The ID of the first fruit that the operator outlined. A result has far fewer detections."""
 VIEW_CORRELATION = 0.3
 """The correlation between the size errors of one fruitlet in two views of a visit."""
+LONE_SIZE_SD_FACTOR = 1.7
+"""How much less certain a size is if the other views of its fruitlet could not size it.
+
+Its outline is then often wrong as a whole. This is the likeliest factor on 42 rendered sizes.
+"""
 AGREEING_SD = 2.5
 """Two sizes agree if they differ by at most this many standard deviations."""
 AGREEMENT, DISAGREEMENT = 0.015, 0.055
@@ -84,12 +89,15 @@ def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN)
     inverse-variance weighted mean without outliers. The mean's standard deviation allows for the
     error that the views share, and grows if they disagree by more than their own errors explain.
     """
+    views = list(views)
     sized = [size for size in views if size.diameter_mm is not None]
     if not sized:
         return Sighting(Presence.SEEN)
     if rule is SizeRule.LARGER or len(sized) == 1:
         largest = max(sized, key=attrgetter("diameter_mm"))
-        return Sighting(Presence.SIZED, largest.diameter_mm, sd_mm=largest.sd_mm)
+        factor = LONE_SIZE_SD_FACTOR if len(sized) == 1 < len(views) else 1.0
+        sd_mm = largest.sd_mm and factor * largest.sd_mm
+        return Sighting(Presence.SIZED, largest.diameter_mm, sd_mm=sd_mm)
     sizes, sds = np.array([(size.diameter_mm, size.sd_mm or math.nan) for size in sized]).T
     if np.isnan(sds).any():  # The paper's method states no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))

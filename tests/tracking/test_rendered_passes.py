@@ -38,7 +38,7 @@ from export.evaluate.passes import format_operators, format_report
 from export.simulator.cameras import CameraPreset
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Presence, Sighting
-from fieldcam.types.fruitlet_lists import Ambiguity
+from fieldcam.types.fruitlet_lists import Ambiguity, NextStep
 from fieldcam.types.serialization import unpack_array
 from fieldcam.workflows.evaluation.comparison import compare_scans
 from fieldcam.workflows.evaluation.unaided_lists import TrialScan
@@ -100,6 +100,16 @@ def test_enough_rates_are_right_and_few_are_wrong(
     assert figures["unlike_last_visit_pct"][0] <= 7
     assert sum(map(takes_stray, loops, loops[1:], strict=False)) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
+
+
+@pytest.mark.parametrize("light", ["daylight", "flash"])
+def test_no_finished_list_has_a_size_far_outside_its_sd(light: str) -> None:
+    for loop in load_loops(light):
+        for day, listed in zip(DAYS, loop.lists.values(), strict=True):
+            for row in listed.fruitlets if listed.next_step is NextStep.DONE else ():
+                if row.diameter_mm and (owner := loop.find_owner(row)) is not None:
+                    error_mm = abs(row.diameter_mm - loop.get_sizes_mm(day)[owner])
+                    assert error_mm <= max(1, 3 * row.sd_mm)
 
 
 def remove_votes(cluster: PassedCluster) -> PassedCluster:
