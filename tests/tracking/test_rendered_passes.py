@@ -189,7 +189,11 @@ def test_operators_differ_in_their_taps(clusters: list[PassedCluster]) -> None:
         operator: sum(cluster.effort.get("taps", 0) for cluster in found)
         for operator, found in checked.items()
     }
-    assert 0 == taps[Operator.WALKS_ON] < taps[Operator.PROMPTED] < taps[Operator.ATTENTIVE]
+    tapped = {
+        operator: sum("taps" in cluster.effort for cluster in found)
+        for operator, found in checked.items()
+    }
+    assert 0 == tapped[Operator.WALKS_ON] < tapped[Operator.PROMPTED] < tapped[Operator.ATTENTIVE]
     assert len(DAYS) * len(clusters) <= taps[Operator.HASTY] < taps[Operator.ATTENTIVE]
     outcomes = [
         dict(zip(Operator, row, strict=True)) for row in zip(*checked.values(), strict=True)
