@@ -163,6 +163,21 @@ def test_only_y_confirms_a_list(cluster: Revisited, spheres: list[Sphere]) -> No
     assert cluster.state.fruitlets.is_confirmed
 
 
+@pytest.mark.parametrize("key", ["y", "n"])
+def test_keys_of_the_card_show_a_list_that_asks_for_another_view(
+    incomplete: Revisited, key: str
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(incomplete.state)
+        assert "MOVE" in driven.read("#headline")
+        await driven.press(key)
+        assert "Confirm 5 fruitlets; number 3 fell" in driven.read("#check-buttons")
+        await driven.press("escape", key)
+        assert driven.read("#message") == "Press C to see the list."
+
+    assert not drive(SMALL, script).walk.asked
+
+
 def test_keys_of_a_sync_answer_no_check(incomplete: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))

@@ -8,6 +8,7 @@ from typing import ClassVar, cast
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.events import Key
 from textual.timer import Timer
 
 from fieldcam.season.commands import captures, navigation
@@ -348,6 +349,15 @@ class WalkScreen(RoutePage, CheckingPage):
         """Open the check, although the scan asks for another view or the camera is aiming."""
         self._wants_check = True
         self.redraw()
+
+    def on_key(self, event: Key) -> None:
+        """Answer Y or N by showing a list that is not on the screen. That records nothing."""
+        if event.key in ("y", "n") and not self._has_digits and self.check_action("check", ()):
+            event.stop()
+            if self._wants_check is None:
+                self.action_check()
+            else:  # It was put away, as by a sync, whose answers must not reach it.
+                self.show_notice(Notice("Press C to see the list."))
 
     def action_back(self) -> None:
         """Close the check's open step, put the check away, or else leave unless a loop is on."""
