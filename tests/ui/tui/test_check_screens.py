@@ -201,6 +201,19 @@ def test_undo_closes_an_open_question_and_nothing_else(incomplete: Revisited, ke
     assert not drive(SMALL, script, menu_keys={}).walk.asked
 
 
+@pytest.mark.parametrize("keys", ["up", "n ctrl+f", "down down down"])
+def test_n_refuses_a_question_that_offers_only_yes(incomplete: Revisited, keys: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press(*keys.split())
+        assert driven.read("#headline") != "? CHECK"
+        await driven.pilot.pause(REPEAT_S)
+        await driven.press("n")
+        assert driven.read("#headline") == "? CHECK"
+
+    assert not drive(SMALL, script, menu_keys={}).walk.asked
+
+
 @pytest.mark.parametrize("keys", ["", "o c"], ids=["walk", "check"])
 def test_habit_never_joins_unlike_clusters(cluster: Revisited, keys: str) -> None:
     async def script(driven: AppDriver) -> None:

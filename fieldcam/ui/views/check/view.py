@@ -1,7 +1,7 @@
 """What a check shows and offers at one moment, whatever the display."""
 
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from fieldcam.types import Ellipse
@@ -122,6 +122,9 @@ class CheckView:
         return [*actions[: limit - len(self.steps)], *self.steps]
 
     def find_action(self, control: Control) -> Action | None:
-        """Return the action with a role, or None if none is offered."""
+        """Return the action with a role, if any. No closes a step that has no other use for it."""
         actions = *self.main, *self.others, *self.rare, *self.steps
-        return next((action for action in actions if action.control is control), None)
+        found = next((action for action in actions if action.control is control), None)
+        if found is None and control is Control.DENY and (back := self.find_action(Control.BACK)):
+            return replace(back, control=control)
+        return found
