@@ -178,6 +178,15 @@ def test_keys_of_the_card_show_a_list_that_asks_for_another_view(
     assert not drive(SMALL, script).walk.asked
 
 
+def test_hint_for_enter_never_names_an_earlier_meaning_of_y(incomplete: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(conclude(incomplete))
+        await driven.press("enter", "n")
+        assert "Y 3 is hidden" in driven.read("#check-buttons") and "fell" not in driven.text
+
+    drive(SMALL, script)
+
+
 def test_keys_of_a_sync_answer_no_check(incomplete: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(conclude(incomplete))

@@ -206,8 +206,8 @@ class CheckingPage(Page):
 
     def action_name_yes_key(self) -> None:
         """Answer Enter with a hint. It records nothing, because remotes and calipers send it."""
-        if self.check_view and (action := self.check_view.find_action(Control.CONFIRM)):
-            self.show_notice(Notice(f'Press Y or tap the button for "{action.label}".'))
+        if self.check_view:  # The hint outlasts the question, so it must not quote it.
+            self.show_notice(Notice("Enter records nothing. Press Y for yes, or N for no."))
 
     def action_control(self, control: str) -> None:
         """Run the action with a role."""
