@@ -220,7 +220,7 @@ QUESTIONS = {
     ),
     Question.DIFFERENCE: QuestionText(
         "Missed or false, by the counts ({fruitlets})",
-        "The counts differ from the lists. Repair the lists, or say whether"
+        "The counts differ from the lists. Correct the lists, or say whether"
         " the missed or false fruitlets would set.",
     ),
     Question.ODD_CLUSTERS: QuestionText(

@@ -386,7 +386,7 @@ def _build_band(report: ImportReport) -> Band:
     elif report.scans:
         sentence += " O opens the route, and G the forecast."
     if report.retakes:
-        return Band(Tone.ASK, f"? {len(report.retakes)} AGAIN", sentence)
+        return Band(Tone.ASK, f"? {len(report.retakes)} TO RETAKE", sentence)
     if unchecked:
         return Band(Tone.ASK, "? CHECK", sentence)
     return Band(Tone.GOOD, "✓ DONE", sentence)
