@@ -135,14 +135,16 @@ def _tree_section(summaries: Mapping[str, ForecastSummary]) -> Html:
 def _format_inputs(summary: ForecastSummary) -> str:
     """State the grower's own figures, in which a typo would change the advice."""
     plan = summary.plan
-    bloom = "not given" if plan is None else f"{plan.bloom_clusters:.0f} clusters/tree"
-    target = f"{plan.target_fruit:.0f} fruit/tree" if plan and plan.target_fruit else "not given"
+    crop = "Bloom count: not given."  # Without a plan, it is unknown whether there is a target.
+    if plan is not None:
+        target = f"{plan.target_fruit:.0f} fruit/tree" if plan.target_fruit else "not given"
+        crop = f"Bloom count: {plan.bloom_clusters:.0f} clusters/tree. Target: {target}."
     sprays = [
         " ".join(filter(None, (format_day(spray.sprayed_on), spray.product, spray.rate)))
         for spray in summary.sprays
     ]
     no_spray = "none" if summary.are_sprays_known else "not given"
-    return f"Bloom count: {bloom}. Target: {target}. Sprays: {', '.join(sprays) or no_spray}."
+    return f"{crop} Sprays: {', '.join(sprays) or no_spray}."
 
 
 def _list_inputs(summaries: Mapping[str, ForecastSummary]) -> list[str]:

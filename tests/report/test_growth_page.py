@@ -148,3 +148,9 @@ def test_page_states_the_inputs_and_every_instrument(
     text = extract_page_text(render_forecast_page(summarize_forecast(report)))
     assert f"Bloom count: 700 clusters/tree. Target: 110 fruit/tree. Sprays: {stated}." in text
     assert "measured by camera and calipers" in text
+
+
+def test_target_is_not_called_missing_for_want_of_a_bloom_count() -> None:
+    report = compute_growth_report(measured(), (None, None), None, None)
+    text = extract_page_text(render_forecast_page(summarize_forecast(report)))
+    assert "Bloom count: not given. Sprays: not given." in text
