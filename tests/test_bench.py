@@ -11,6 +11,7 @@ from benchmarks.checkouts import CURRENT, ROOT, Checkout, extract_commit, measur
 from benchmarks.demo_walk import MEMORY, MEMORY_GROWTH, summarize_memory
 from benchmarks.figures import Figure, Outcome, Run
 from benchmarks.waits.commands import ON_A_FIELD_FOLDER, ON_A_FOLDER, ON_SAMPLES, UNTIMED
+from benchmarks.waits.screens import REVIEW
 from benchmarks.waits.table import find_worst_growth
 
 from fieldcam.errors import InputError
@@ -96,7 +97,8 @@ def test_brief_peak_does_not_change_the_growth_of_memory(peak_index: int) -> Non
 def test_every_command_is_timed_or_said_not_to_be() -> None:
     reference = (ROOT / "docs/reference/cli.md").read_text()
     names = re.findall(r"^fieldcam((?: [a-z][a-z-]*)+)", reference, re.MULTILINE)
-    lines = [f" {line} " for line in (*ON_A_FOLDER, *ON_A_FIELD_FOLDER, *ON_SAMPLES, *UNTIMED)]
+    timed = *ON_A_FOLDER, *ON_A_FIELD_FOLDER, *ON_SAMPLES, REVIEW
+    lines = [f" {line} " for line in (*timed, *UNTIMED)]
     assert len(names) > 40
     assert [name for name in names if not any(f"{name} " in line for line in lines)] == []
 

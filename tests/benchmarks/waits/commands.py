@@ -82,9 +82,9 @@ ON_SAMPLES = (
 UNTIMED = (
     *("camera probe", "camera grab", "camera features", "office mirror", "office authorize"),
     *("office resolve", "models add", "systemd install", "systemd remove", "systemd notify"),
-    *("upgrade", "review"),
+    "upgrade",
 )
-"""They need a camera, server, terminal, conflict or old folder, or would change this computer."""
+"""They need a camera, server, conflict or old folder, or would change this computer."""
 FILES_OF_TEN_FARMS = 336_000
 
 

@@ -24,6 +24,9 @@ TOUR = (
     ("Check", [ESCAPE_KEY, "o", "c"], "Close-ups"),
 )
 """Each screen, the keys of which the last opens it, and a text that shows that it is there."""
+REVIEW = "review"
+"""This command needs a terminal. It and the Start screen's row for it end at `FIRST_LIST`."""
+FIRST_LIST = "Close-ups"
 
 
 def wait_until_idle(terminal: Terminal, meter: CpuMeter) -> None:
@@ -33,15 +36,35 @@ def wait_until_idle(terminal: Terminal, meter: CpuMeter) -> None:
         terminal.read_for(IDLE_S)
 
 
-def time_screens(data: Path, has_several_blocks: bool) -> dict[str, float]:
-    """Return the app's CPU time from the key that opens each screen to its text."""
+def start_app(data: Path, *command: str):
     variables = os.environ | {
         "FIELDCAM_IMAGES": "blocks",  # This terminal would not answer the app's query.
         "XDG_CONFIG_HOME": str(data.with_name("config")),
     }
-    arguments = "-m", "fieldcam", "--data", data
+    arguments = "-m", "fieldcam", "--data", data, *command
+    return CURRENT.start_in_terminal(*arguments, variables=variables)
+
+
+def time_review(data: Path) -> dict[str, float]:
+    """Return the app's CPU time until a review shows its first list, for both ways to begin."""
+    with start_app(data, REVIEW) as terminal:
+        meter = CpuMeter(terminal.pid)
+        terminal.wait_for(FIRST_LIST)
+        command_s = meter.read_s()[1]
+    with start_app(data) as terminal:
+        meter = CpuMeter(terminal.pid)
+        terminal.wait_for("What next")
+        wait_until_idle(terminal, meter)
+        started_s = meter.read_s()[1]
+        terminal.press("c")
+        terminal.wait_for(FIRST_LIST)
+        return {REVIEW: command_s, "review from the Start screen": meter.read_s()[1] - started_s}
+
+
+def time_screens(data: Path, has_several_blocks: bool) -> dict[str, float]:
+    """Return the app's CPU time from the key that opens each screen to its text."""
     times_s = {}
-    with CURRENT.start_in_terminal(*arguments, variables=variables) as terminal:
+    with start_app(data) as terminal:
         meter = CpuMeter(terminal.pid)
         for name, keys, text in TOUR:
             asks_for_block = has_several_blocks and name in ("Forecast", "Walk")

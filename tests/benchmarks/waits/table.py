@@ -15,7 +15,7 @@ from benchmarks.checkouts import CURRENT, ROOT, Checkout
 from benchmarks.figures import Figure, Outcome
 from benchmarks.waits import commands
 from benchmarks.waits.commands import Cost, Desk, open_desk, write_route, write_table
-from benchmarks.waits.screens import time_screens
+from benchmarks.waits.screens import time_review, time_screens
 from fieldcam._util.text import format_table
 from fieldcam.ui.demo.block import VISITS
 
@@ -70,6 +70,7 @@ def measure_season(size: str, folder: Path) -> tuple[dict[str, Cost], dict[str, 
     lines = commands.ON_A_FOLDER
     if size != "demo":  # The app opens a simulated folder only to play the demo.
         lines += commands.ON_A_FIELD_FOLDER
+        times_s |= time_review(data)
         screens_s = time_screens(data, has_several_blocks=size == "farm")
         times_s |= {f"{name} screen": time_s for name, time_s in screens_s.items()}
     return desk.measure(lines, table=table.name, block=BLOCK_NAMES[size]), times_s
