@@ -60,7 +60,9 @@ def format_reason(listed: FruitletList) -> str:
         verb = "were" if len(missing) > 1 else "was"
         return f"{format_numbers(missing).capitalize()} {verb} not found. {CHECK_HINT}"
     if doubtful := listed.doubtful:
-        return f"Look at {format_numbers(doubtful)}: the app is not sure. {CHECK_HINT}"
+        matched = [row for row in doubtful if row.is_present]
+        doubt = "may have the wrong match" if matched else "probably fell"
+        return f"{format_numbers(matched or doubtful).capitalize()} {doubt}. {CHECK_HINT}"
     if listed.is_changed:
         return "Confirm the list once it is right."
     return f"Few angles were usable, so one may be hidden. {CHECK_HINT}"

@@ -557,6 +557,17 @@ def test_fruit_that_was_ruled_out_is_named_and_compared_first(made: StoredWalk) 
     assert check.press(Control.CLOSE_UPS).chosen == 6
 
 
+def test_doubt_says_whether_it_is_about_a_fall_or_a_match(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    listed = scan(made, 4, later(ring())).now.load_list(TAG)
+    first, *others = listed.fruitlets
+    for row, reason in (
+        (replace(first, is_uncertain=True), "Number 1 may have the wrong match."),
+        (replace(first, presence=Presence.FALLEN, refs=()), "Number 1 probably fell."),
+    ):
+        assert format_reason(replace(listed, fruitlets=(row, *others))).startswith(reason)
+
+
 def test_earlier_photo_is_the_one_with_the_most_listed_fruit(made: StoredWalk) -> None:
     crowd = [Sphere(10 + k.id, k.center_mm * 0.8 + (90, 48, 5), 6.0) for k in ring()[:5]]
     scan(made, 0, [*ring()[:5], *crowd], [0, 35])
