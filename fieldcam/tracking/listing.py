@@ -7,6 +7,7 @@ takes no photos and no tracker, and loads no SciPy.
 import dataclasses
 from collections.abc import Container, Mapping, Sequence
 from datetime import date
+from typing import Self
 
 from msgspec.structs import replace
 
@@ -65,7 +66,8 @@ def collect_tracks(lists: StoredLists) -> list[Track]:
 
 def list_visits(lists: StoredLists) -> dict[date, FruitletList]:
     """Return a cluster's fruitlet list on each day that has a stored one."""
-    return {day: list_fruitlets(lists, day) for day in lists}
+    history = _History.collect(lists)
+    return {day: _list_day(history, day) for day in lists}
 
 
 def list_fruitlets(lists: StoredLists, day: date) -> FruitletList:
@@ -74,15 +76,35 @@ def list_fruitlets(lists: StoredLists, day: date) -> FruitletList:
     The list has a row for each fruitlet that is known by that day. Its `next_step` is what the
     operator should do now, and its `final_step` is the step if no more views are taken.
     """
-    known = select_known(lists)
+    return _list_day(_History.collect(lists), day)
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class _History:
+    """A cluster's lists, with what is the same for all of their days."""
+
+    lists: StoredLists
+    known: dict[date, StoredList]
+    tracks: list[Track]
+    last_number: int
+
+    @classmethod
+    def collect(cls, lists: StoredLists) -> Self:
+        known = select_known(lists)
+        last_number = max((stored.last_number for stored in lists.values()), default=0)
+        return cls(lists, known, collect_tracks(known), last_number)
+
+
+def _list_day(history: _History, day: date) -> FruitletList:
+    lists, known, tracks = history.lists, history.known, history.tracks
     shown = known
     if day in lists and day not in known:  # Its rows are provisional, and no list continues them.
         known = select_known({on: stored for on, stored in lists.items() if on < day})
         shown = known | {day: lists[day]}
+        tracks = collect_tracks(shown)
     stored = shown.get(day, UNTOUCHED)
     review = stored.review
     guidance = stored.guidance or Guidance()
-    tracks = collect_tracks(shown)
     found_as = _pair_lost_with_new(tracks, [on for on in known if on <= day])
     rows = [
         _list_fruitlet(track, day, review.source, guidance, found_as.get(track.number))
@@ -112,7 +134,7 @@ def list_fruitlets(lists: StoredLists, day: date) -> FruitletList:
         disagreements=review.disagreements,
         compared_with=max(photographed, default=None),
         revised_on=next((on for on in lists if _revises(lists[on], stored)), None),
-        next_number=max((other.last_number for other in (*lists.values(), stored)), default=0) + 1,
+        next_number=max(history.last_number, stored.last_number) + 1,
         is_complete=review.is_complete,
     )
     return _add_steps(listed, guidance)

@@ -84,14 +84,15 @@ def propose_list(
     draft = scan.stored
     if not _is_kept(draft, scan):
         draft = draft.open_sizes() if scan.is_touched else UNTOUCHED
-    is_in_doubt = draft.review.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
-    if is_in_doubt or draft.linked_to != _digest_visits(known):
+    linked_to = _digest_visits(known)
+    if draft.review.ambiguity is Ambiguity.UNLIKE_LAST_VISIT or draft.linked_to != linked_to:
         draft = draft.open_links()
     scan = dataclasses.replace(scan, stored=draft if fuse_views(scan.views).poses else UNTOUCHED)
 
+    unsettled = [] if known else _list_unsettled(earlier)
     was_bare = bool(earlier) and earlier[-1].stored.review.leaves_bare
-    stored = _propose_with_revision(scan, earlier, was_bare, rule)
-    stored = stored or _propose_with_settling(scan, earlier, was_bare, rule)
+    stored = _propose_with_revision(scan, known or unsettled[-1:], was_bare, rule)
+    stored = stored or _propose_with_settling(scan, known, unsettled, was_bare, rule)
 
     unaided = draft.review.unaided if scan.is_touched else _count_photographed(stored)
     if unaided is None:
@@ -100,16 +101,15 @@ def propose_list(
     return replace(
         stored,
         measured_on=_digest_results(scan),
-        linked_to=_digest_visits(known),
+        linked_to=linked_to,
         review=replace(stored.review, unaided=unaided if scan.source.is_camera else None),
     )
 
 
 def _propose_with_revision(
-    scan: ScanInput, earlier: Sequence[ScanInput], was_bare: bool, rule: SizeRule
+    scan: ScanInput, firsts: Sequence[ScanInput], was_bare: bool, rule: SizeRule
 ) -> StoredList | None:
     """Return a second visit's list together with a better first one, if there is any."""
-    firsts = _list_known(earlier) or _list_unsettled(earlier)[-1:]
     if len(firsts) != 1:
         return None
     (first,) = firsts
@@ -132,11 +132,13 @@ def _propose_with_revision(
 
 
 def _propose_with_settling(
-    scan: ScanInput, earlier: Sequence[ScanInput], was_bare: bool, rule: SizeRule
+    scan: ScanInput,
+    known: Sequence[ScanInput],
+    open_visits: Sequence[ScanInput],
+    was_bare: bool,
+    rule: SizeRule,
 ) -> StoredList:
     """Return a scan's list, which continues an ambiguous first one that clearly has its fruit."""
-    known = _list_known(earlier)
-    open_visits = [] if known else _list_unsettled(earlier)
     settled = [first for first in open_visits if first.day == scan.stored.review.settles]
     stored, _ = _propose(scan, known, was_bare, rule)
     for first in settled or (open_visits if stored.is_known else ()):
@@ -186,7 +188,12 @@ def _as_known(stored: StoredList) -> StoredList:
 def _list_known(earlier: Sequence[ScanInput]) -> list[ScanInput]:
     known = select_known({scan.day: scan.stored for scan in earlier})
     scans = (scan for scan in earlier if scan.day in known)
-    return [dataclasses.replace(scan, stored=known[scan.day]) for scan in scans]
+    return [
+        scan
+        if known[scan.day] is scan.stored
+        else dataclasses.replace(scan, stored=known[scan.day])
+        for scan in scans
+    ]
 
 
 def _list_unsettled(earlier: Sequence[ScanInput]) -> list[ScanInput]:

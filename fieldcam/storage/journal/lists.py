@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import cached_property, partial
+from itertools import islice
 
 from fieldcam.growth.visits import is_same_visit
 from fieldcam.storage.journal import events
@@ -95,6 +96,7 @@ def read_lists(
     bases = {}
     unsaved = []
     views: Views | None = None
+    inputs: list[ScanInput] = []
     last: object = None
     for scan in scans:
         bases[scan.day] = _digest_scan(season, scan, last)
@@ -104,7 +106,8 @@ def read_lists(
         if stored is None:
             if (stored := _find_proposed(recent, basis)) is None:
                 views = load_views() if views is None else views
-                stored = _propose(scan, cluster, views, build_inputs(cluster, views, lists))
+                inputs = build_inputs(cluster, views, lists, inputs)
+                stored = _propose(scan, cluster, views, inputs)
             unsaved.append(events.ListProposed(season.block.id, scan.tag_id, basis, edits, stored))
         lists[scan.day] = stored
         # Two computers may propose different lists on one basis.
@@ -156,21 +159,28 @@ def _propose(scan: Scan, cluster: Cluster, views: Views, earlier: list[ScanInput
     from fieldcam.tracking.tracker import choose_list, propose_list
 
     current = _build_input(scan, cluster, views, earlier)
-    edits = _digest_edits(scan)
-    former = (event.stored for event in cluster.proposals if event.edits == edits)
-    kept = choose_list(current, earlier, [current.stored, *former])
-    if current.views and kept is not None and kept is not current.stored:
-        return propose_list(current.with_list(kept), earlier)
+    if current.views:
+        edits = _digest_edits(scan)
+        former = (event.stored for event in cluster.proposals if event.edits == edits)
+        kept = choose_list(current, earlier, [current.stored, *former])
+        if kept is not None and kept is not current.stored:
+            return propose_list(current.with_list(kept), earlier)
     follow = partial(_follow_pixels, cluster=cluster, views=views, scans=earlier)
     return propose_list(replay.restore_scan(scan, cluster, [*earlier, current], follow), earlier)
 
 
 def build_inputs(
-    cluster: Cluster, views: Views, lists: Mapping[date, StoredList]
+    cluster: Cluster,
+    views: Views,
+    lists: Mapping[date, StoredList],
+    built: Sequence[ScanInput] = (),
 ) -> list[ScanInput]:
-    """Return the tracker's input for each scan that has one of some lists, with that list."""
-    inputs: list[ScanInput] = []
-    for day, stored in lists.items():
+    """Return the tracker's input for each scan that has one of some lists, with that list.
+
+    The first ones may be `built` already, because none depends on a later scan.
+    """
+    inputs = list(built)
+    for day, stored in islice(lists.items(), len(built), None):
         current = _build_input(cluster.scans[day], cluster, views, inputs)
         inputs.append(replace(current, stored=stored))
     return inputs
@@ -202,6 +212,8 @@ def list_needed_captures(cluster: Cluster) -> list[Capture]:
 
 def _iter_named_passes(cluster: Cluster, pixels: Pixels) -> Iterator[list[Capture]]:
     named = {view_id for view_id, _ in pixels}
+    if not named:
+        return  # A table's entries name none, and `cluster.captures` goes through every scan.
     for captures in group_by_pass([*cluster.captures, *cluster.withdrawn]):
         if any(capture.id in named for capture in captures):
             yield [capture for capture in captures if capture.result]
@@ -220,11 +232,11 @@ def _build_input(scan: Scan, cluster: Cluster, views: Views, earlier: list[ScanI
         stored = propose_list(_build_photos(attempt, views), earlier)
         return stored.review.outcome is ScanOutcome.MEASURED
 
-    attempt = choose_attempt(scan, views, is_measured)
-    is_replaced = scan.has_own_sheet and not (attempt.checked.is_bare or is_measured(attempt))
-    if is_replaced or not scan.views:
-        return _build_sheet(scan, cluster, views, earlier)
-    return _build_photos(attempt, views)
+    if scan.views:
+        attempt = choose_attempt(scan, views, is_measured)
+        if not scan.has_own_sheet or attempt.checked.is_bare or is_measured(attempt):
+            return _build_photos(attempt, views)
+    return _build_sheet(scan, cluster, views, earlier)
 
 
 def _build_photos(attempt: Attempt, views: Views) -> ScanInput:

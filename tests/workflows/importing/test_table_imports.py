@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from support.requests import apply, do
@@ -22,6 +23,7 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import open_store
 from fieldcam.storage.store.tables import update_tables
+from fieldcam.tracking import tracker
 from fieldcam.types import Setting
 from fieldcam.workflows.importing.tables import import_table, withdraw_table
 
@@ -327,3 +329,12 @@ def test_an_import_of_format_5_is_replaced_and_withdrawn(tmp_path: Path) -> None
     with open_store(data) as opened:
         withdraw_table(opened, file, block)
     assert not list(iter_old_rows(data))
+
+
+def test_each_date_is_tracked_once(laptop: Laptop, monkeypatch: pytest.MonkeyPatch) -> None:
+    days = [date(2026, 5, day) for day in range(1, 21)]
+    store(laptop, "gala.csv", {("1", 1, "1", str(day)): 7 + day.day / 2 for day in days})
+    propose = Mock(wraps=tracker.propose_list)
+    monkeypatch.setattr(tracker, "propose_list", propose)
+    assert len(read_sizes(laptop)) == len(days)
+    assert [call.args[0].day for call in propose.call_args_list] == days
