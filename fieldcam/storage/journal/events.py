@@ -228,6 +228,16 @@ class BlockDescribed(BlockChange, frozen=True):
         return f"orchard {self.orchard}, variety {self.variety}, season {self.season}"
 
 
+class BlockDated(BlockChange, frozen=True):
+    """A table's dates showed a block's season. It counts unless a person has stated one."""
+
+    fact = "the season of the block's tables"
+    season: Year
+
+    def describe(self) -> str:
+        return f"season {self.season}"
+
+
 class BlockRenamed(BlockChange, frozen=True):
     """A block got another name."""
 

@@ -784,6 +784,7 @@ def _fold_catalog(active_entries: tuple[Entry, ...]) -> Catalog:
         if merge := changes[block_id].last(events.BlockMerged):
             merges[block_id] = merge.into  # None means that the block was split off.
 
+    blocks |= _infer_seasons(blocks, changes, facts)
     merged = sorted(_merge_blocks(blocks, merges), key=attrgetter("name"))
     conflicts = {}
     for block in merged:
@@ -796,6 +797,25 @@ def _fold_catalog(active_entries: tuple[Entry, ...]) -> Catalog:
         conflicts=conflicts,
         split=frozenset(block_id for block_id, into in merges.items() if into is None),
     )
+
+
+def _infer_seasons(
+    blocks: Mapping[EntryId, Block], changes: Mapping[EntryId, Facts], facts: Facts
+) -> dict[EntryId, Block]:
+    """Return the blocks for which nobody has stated a season, with that of their tables.
+
+    One without a table, such as another crew's route, takes the latest season of an otherwise equal
+    block, so that the two count as one. A season after the year of its creation is not its own.
+    """
+    unstated = {key: block for key, block in blocks.items() if not block.season}
+    dated = {key: k.season for key in unstated if (k := changes[key].last(events.BlockDated))}
+    created_in = {k.entry.id: k.entry.moment.at.year for k in facts.select(events.BlockCreated)}
+    inferred = {}
+    for key, block in unstated.items():
+        equal = (year for other, year in dated.items() if replace(blocks[other], id=key) == block)
+        latest = max((year for year in equal if year <= created_in[key]), default=0)
+        inferred[key] = replace(block, season=dated.get(key, latest))
+    return inferred
 
 
 def _merge_blocks(

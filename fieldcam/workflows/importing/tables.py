@@ -84,7 +84,7 @@ def _store_block(
 ) -> TableImport:
     """Store the groups of one variety, unless the block has all that they say."""
     days = {day for table in tables for day in table.observed.visits}
-    block = store.ensure_block(events.BlockCreated(name, season=min(days).year))
+    block = store.ensure_block(events.BlockCreated(name))
     before = store.load_season(block)
     visits = {day: visit.ids[0] for day, visit in before.visits.items()}
 
@@ -120,6 +120,8 @@ def _store_block(
     rest = store.load_season(block)
     stored = replace(head, trees=tuple(complete_tree(tree, rest) for tree in trees))
     store.append(stored)
+    if rest.block.season != (year := min(days | rest.visits.keys()).year):
+        store.append(*(events.BlockDated(member, year) for member in rest.block.members))
     return compare_table(stored, earlier, before, store.load_season(block))
 
 

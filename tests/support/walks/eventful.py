@@ -62,6 +62,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.WalkOpened(block, later),
         e.AccuracyChecked(calibration.name, AccuracyOutcome.PASS, 20.0, 12, 0.4, 0.9),
         e.BlockDescribed(block, "'; DROP TABLE journal; --", "Fuji", 2026),
+        e.BlockDated(block, 2025),
         e.BlockRenamed(block, "North"),
         e.BlockMerged(block, None),
         e.RoutePlanned(block, (21, 11, 12, 22)),

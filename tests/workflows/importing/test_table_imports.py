@@ -31,6 +31,7 @@ pytestmark = pytest.mark.integration
 DAYS = "2026-05-14", "2026-05-18"
 TYPED_ON = "2026-05-22"
 SIZES = "SELECT tree, cluster, fruit, date, diameter_mm FROM fruitlets WHERE diameter_mm"
+SEASONS = "SELECT season, count(*) FROM fruitlets GROUP BY block_id ORDER BY 1"
 TARGET, BLOOM = Setting.TARGET_FRUIT_PER_TREE, Setting.BLOOM_CLUSTERS_PER_TREE
 Sizes = dict[tuple[str, int, str, str], float]
 """By tree, cluster, fruit and day."""
@@ -296,14 +297,39 @@ def test_options_and_columns_come_and_go_with_their_file(laptop: Laptop) -> None
     assert read_settings() == ({}, [])
 
 
-def test_two_seasons_of_one_name_stay_apart(farm: Farm) -> None:
-    sizes = make_sizes(1)
-    store(farm.ann, "gala.csv", sizes)
-    earlier = {(*key[:3], key[3].replace("2026", "2025")): mm for key, mm in sizes.items()}
-    store(farm.bob, "gala.csv", earlier)
+def move_to_year(sizes: Sizes, year: int) -> Sizes:
+    return {(*key[:3], key[3].replace("2026", str(year))): mm for key, mm in sizes.items()}
+
+
+def create_block(laptop: Laptop) -> None:
+    """Create a block without a season, as routes, videos and the tables of 0.12.0 do."""
+    with laptop.opened() as opened:
+        opened.ensure_block(events.BlockCreated("Gala"))
+
+
+@pytest.mark.parametrize("has_route", [False, True])
+def test_two_seasons_of_one_name_stay_apart(farm: Farm, has_route: bool) -> None:
+    for laptop, year in (farm.ann, 2026), (farm.bob, 2025):
+        if has_route:
+            create_block(laptop)
+        store(laptop, "gala.csv", move_to_year(make_sizes(1), year))
     farm.sync()
-    seasons = "SELECT season, count(*) FROM fruitlets GROUP BY block_id ORDER BY 1"
-    assert query(farm.office, seasons) == [(2025, 16), (2026, 16)]
+    assert query(farm.office, SEASONS) == [(2025, 16), (2026, 16)]
+
+
+def test_a_block_without_a_season_joins_that_of_a_table(farm: Farm) -> None:
+    create_block(farm.ann)
+    store(farm.bob, "gala.csv", move_to_year(make_sizes(1), 2025))
+    farm.sync()
+    with farm.office.opened() as opened:
+        (block,) = opened.load_catalog().blocks
+    assert (block.season, len(block.members)) == (2025, 2)
+
+
+def test_a_corrected_year_corrects_the_season(laptop: Laptop) -> None:
+    store(laptop, "gala.csv", move_to_year(make_sizes(1), 2025))
+    store(laptop, "gala.csv", make_sizes(1), replaces=True)
+    assert query(laptop, SEASONS) == [(2026, 16)]
 
 
 def iter_old_rows(data: Path) -> Iterator[dict[str, object]]:
