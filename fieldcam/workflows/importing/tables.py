@@ -5,12 +5,12 @@ and its name, because its content grows with each visit. `storage/journal/import
 block's files add up.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from datetime import date
 
 from msgspec.structs import replace
 
-from fieldcam._util.text import format_count, normalize_name
+from fieldcam._util.text import fold_name, format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.growth.crop import TreeSettings
@@ -20,13 +20,15 @@ from fieldcam.storage.journal.labels import Table
 from fieldcam.storage.journal.old_formats import format5
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.store import Store
-from fieldcam.types import EntryId, Group, Presence, Setting
-from fieldcam.types.blocks import GROUP_SEPARATOR
+from fieldcam.types import EntryId, Group, Presence, Setting, Tree
+from fieldcam.types.blocks import GROUP_SEPARATOR, fold_replicate
 from fieldcam.workflows.importing.table_changes import TableImport, compare_table
 from fieldcam.workflows.importing.table_events import build_trees, complete_tree
 
 MAX_LISTED_CHANGES = 10
 _TARGETS = frozenset({Setting.TARGET_FRUIT_PER_TREE, Setting.TARGET_FRUIT_PER_CM2})
+_Place = tuple[tuple[str, ...], int, date]
+"""A tree as from `_identify_tree`, a cluster's number and a day."""
 
 
 def import_table(
@@ -93,12 +95,12 @@ def _store_block(
             visits[day] = store.append(events.VisitStarted(block, day, is_imported=True))
         return visits[day]
 
-    clusters = {
-        (table.observed.get_tree(cell.cluster).name, table.observed.get_cluster(cell.cluster))
+    places = {
+        (_identify_tree(table.observed.get_tree(tag_id)), table.observed.get_cluster(tag_id), day)
         for table in tables
-        for cell in table.cells
+        for tag_id, day in {(cell.cluster, cell.day) for cell in table.cells}
     }
-    earlier = _find_imports(store, before, file, clusters)
+    earlier = _find_imports(store, before, file, places)
     head = events.TableImported(
         block,
         file,
@@ -140,12 +142,12 @@ def _keep_options(
 
 
 def _find_imports(
-    store: Store, season: Season, file: str, clusters: Iterable[tuple[str, int]] = ()
+    store: Store, season: Season, file: str, places: Set[_Place] = frozenset()
 ) -> list[Table]:
     """Return a file's imports into a block.
 
-    Two laptops may have given one name to different files. The one that is meant has some of the
-    `clusters`, by tree name and number, or else was imported on this computer.
+    Two laptops may have given one name to different files, which share no cluster on any day. The
+    one that is meant has some of the `places`, or else was imported on this computer.
 
     Raises:
         InputError: If that leaves several.
@@ -156,24 +158,41 @@ def _find_imports(
             key = "" if format5.is_import(table.entry) else table.event.checksum
             versions.setdefault(key, []).append(table)
     files = list(versions.values())
-    if len(files) < 2 or set.intersection(*map(_list_clusters, files)):
+    sheets = [_locate_sheets(tables, season) for tables in files]
+    if len(files) < 2 or set.intersection(*map(set, sheets)):
         return [table for tables in files for table in tables]
-    fitting = [tables for tables in files if not _list_clusters(tables).isdisjoint(clusters)]
+    pairs = zip(files, sheets, strict=True)
+    fitting = [tables for tables, located in pairs if not places.isdisjoint(located.values())]
     own = [tables for tables in files if any(k.entry.device in store.own_devices for k in tables)]
     if chosen := fitting or own:
         return [table for tables in chosen for table in tables]
-    first_trees = (tables[0].event.trees[0].name or "?" for tables in files)
+    times = (f"{tables[0].entry.moment.at:%Y-%m-%d %H:%M}" for tables in files)
     raise InputError(
-        f"Block {season.block.label} has {len(files)} different files named {file}, which begin"
-        f" with the trees {' and '.join(first_trees)}. Which one do you mean?",
+        f"Block {season.block.label} has {len(files)} different files named {file}, which were"
+        f" imported on {' and '.join(times)}. Which one do you mean?",
         "Run this command on the computer that imported it, or first import it here with"
         " --replace. For a further table, give the file another name.",
     )
 
 
-def _list_clusters(tables: Sequence[Table]) -> set[tuple[str, int]]:
-    trees = (tree for table in tables for tree in table.event.trees)
-    return {(tree.name, cluster.number) for tree in trees for cluster in tree.clusters}
+def _locate_sheets(tables: Sequence[Table], season: Season) -> dict[tuple[int, date], _Place]:
+    """Return the place of each sheet of some tables, by its tag and its day."""
+    return {
+        (cluster.tag_id, day): (_identify_tree(tree), cluster.number, day)
+        for table in tables
+        for tree in table.event.trees
+        for cluster in tree.clusters
+        for sheet in cluster.sheets
+        if (day := season.days.get(sheet.visit))
+    }
+
+
+def _identify_tree(tree: Tree | events.TableTree) -> tuple[str, ...]:
+    """Return a tree's name with all that may tell it from its namesakes."""
+    name = tree.name.removeprefix(f"{tree.row}-")
+    return *map(fold_name, (name, tree.row, tree.plot, tree.treatment)), fold_replicate(
+        tree.replicate
+    )
 
 
 def _remove(store: Store, tables: Sequence[Table]) -> None:

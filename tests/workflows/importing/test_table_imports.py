@@ -217,6 +217,26 @@ def test_different_files_of_one_name_are_asked_about(farm: Farm) -> None:
     assert read_sizes(farm.office) == ann
 
 
+@pytest.mark.parametrize("column", ["treatment", "rep", "row", "date"])
+def test_a_file_never_replaces_another_crews_file_of_its_name(farm: Farm, column: str) -> None:
+    def store_own(laptop: Laptop, index: int, clusters: tuple[int, ...]) -> None:
+        days, more = DAYS[:1], {column: "AB"[index]}
+        if column == "date":
+            days, more = DAYS[index : index + 1], {}
+        store(laptop, "gala.csv", make_sizes(index, "12", clusters, days=days), True, **more)
+
+    count = "SELECT count(diameter_mm) FROM fruitlets"
+    store_own(farm.ann, 0, (1, 2))
+    store_own(farm.bob, 1, (1, 2))
+    farm.sync()
+    with pytest.raises(InputError, match="2 different files named gala"):
+        withdraw(farm.office, "gala.csv")
+    store_own(farm.office, 1, (1, 2, 3))
+    assert query(farm.office, count) == [(8 + 12,)]
+    withdraw(farm.ann, "gala.csv")
+    assert query(farm.ann, count) == [(8,)]
+
+
 def test_a_file_in_several_blocks_is_asked_about(laptop: Laptop) -> None:
     for block in "Gala", "Fuji":
         store(laptop, "sizes.csv", make_sizes(block), block=block)
