@@ -34,6 +34,9 @@ _RATE = re.compile(
     r"(?!.*day)(?:[_(\[].*)?"
 )
 _PLOT = re.compile(r"plot\.?(?:_?(?:name|id|code))?")
+_CODE = re.compile(r"(?:t|trt)?[ ._-]?\d+|[a-z]")
+"""What a plan may call a treatment beside its name, such as 2, T2 or B."""
+_NUMBER = re.compile(r"\d*[.,]?\d+")
 _SMALL_LABEL = re.compile(r"(?:(?:block|blk|rep|b|r) ?)?(?:0?\d|1\d|[a-z]|[ivx]{2,4})", re.I)
 
 
@@ -57,10 +60,9 @@ def name_trial_columns(table: HeadedTable, names: Sequence[str]) -> list[str]:
     rates = _read_named(table, names, list(filter(_RATE.fullmatch, names)))
     for number, other in permutations(treatments, 2):
         numbers, labels = _read_column(table, number), _read_column(table, other)
-        is_numbered = all(map(str.isdigit, filter(None, numbers)))
         with_rates = list(zip(labels, rates, strict=True))
         is_repeated = _are_alike(numbers, labels) or _are_alike(numbers, with_rates)
-        if is_numbered and is_repeated and any(map(str.isalpha, "".join(labels))):
+        if is_repeated and _are_codes(numbers) and not _are_codes(labels):
             renamed[number] = f"{TREATMENT_DETAIL}_{number}"
     for index, name in enumerate(names):
         if name in ("block", "blk") and _is_replicate(table, index, renamed):
@@ -87,6 +89,10 @@ def _read_column(table: HeadedTable, index: int) -> list[str]:
 def _read_named(table: HeadedTable, names: Sequence[str], wanted: Sequence[str]) -> list[Hashable]:
     columns = [_read_column(table, index) for index, name in enumerate(names) if name in wanted]
     return list(zip(*columns, strict=True)) if columns else [()] * len(table.rows)
+
+
+def _are_codes(labels: Sequence[str]) -> bool:
+    return all(map(_CODE.fullmatch, filter(None, labels)))
 
 
 def _are_alike(labels: Sequence[Hashable], others: Sequence[Hashable]) -> bool:
@@ -126,15 +132,22 @@ def join_rates(table: HeadedTable) -> HeadedTable:
     return table
 
 
+def _fold_rate(text: str) -> str:
+    """Return a key that is the same for 7.5 ppm and 7,50ppm, and for a rate of 0 and none."""
+    key = _NUMBER.sub(lambda k: f"{float(k[0].replace(',', '.')):g}", fold_name(text))
+    return "" if key == "0" else key.replace(" ", "")
+
+
 def _join_rate(table: HeadedTable, treatment: str, rate: str) -> HeadedTable:
     pairs: list[tuple[str, str]] = []
-    rates_of: dict[str, set[str]] = {}
+    rates_of: dict[str, dict[str, str]] = {}
     for row in table.rows:
         name_above, rate_above = pairs[-1] if pairs else ("", "")
         name = row.cells[treatment] or name_above
         text = row.cells[rate] or (rate_above if name == name_above else "")
-        pairs.append((name, "" if text.lower() in UNKNOWN_WORDS else normalize_label(text)))
-        rates_of.setdefault(fold_name(name), set()).add(fold_name(pairs[-1][1]))
+        text = "" if text.lower() in UNKNOWN_WORDS else normalize_label(text)
+        rates = rates_of.setdefault(fold_name(name), {})
+        pairs.append((name, rates.setdefault(_fold_rate(text), text)))
     places = _read_named(table, table.names, [treatment, *list_place_columns(table), *CLUSTER])
     has_few = all(len(rates) <= MAX_CODES for rates in rates_of.values())
     changes = sum(a != b for a, b in pairwise(pairs))
