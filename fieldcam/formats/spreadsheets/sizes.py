@@ -202,11 +202,7 @@ def make_clusters_unique(
     twice = {cluster: locations for cluster, locations in trees.items() if len(locations) > 1}
     if not twice:
         return list(sizes), {}
-    # Trees may have unequal numbers of clusters, so most of a tree's numbers recur on the others.
-    numbers = Counter(tree for locations in trees.values() for tree in locations)
-    shared = Counter(tree for locations in twice.values() for tree in locations)
-    restarting = sum(count > 1 and 2 * count > numbers[tree] for tree, count in shared.items())
-    if 2 * len(twice) > len(trees) > 1 or 2 * restarting >= len(numbers):
+    if 2 * len(twice) > len(trees) > 1 or _begins_most_trees(min(trees), sizes):
         return _renumber_clusters(sizes)
     for cluster, locations in twice.items():
         (one, there), (other, here), *_ = locations.items()
@@ -217,6 +213,17 @@ def make_clusters_unique(
             )
         )
     return list(sizes), {}
+
+
+def _begins_most_trees(lowest: int, sizes: Sequence[FruitOnDay]) -> bool:
+    """Return whether most trees have one fruit of the lowest cluster number on their first day.
+
+    The numbers then restart, even if few recur because the trees have unequal numbers of clusters.
+    """
+    first_days = {k.tree: k.day for k in sorted(sizes, key=lambda k: k.day, reverse=True)}
+    held = {(k.fruit, k.tree) for k in sizes if (k.cluster, k.day) == (lowest, first_days[k.tree])}
+    trees = Counter(fruit for fruit, _ in held)
+    return 2 * max(trees.values(), default=0) > len(first_days)
 
 
 def _renumber_clusters(sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], dict[int, int]]:

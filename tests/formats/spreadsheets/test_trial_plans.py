@@ -120,11 +120,19 @@ def test_sets_from_different_baselines_are_not_compared(tmp_path: Path) -> None:
     assert treated["difference_pct"] is None and DAYS[0] in treated["problem"]
 
 
-@pytest.mark.parametrize("counts", [(20, 10, 10), (40, 5)])
+@pytest.mark.parametrize("counts", [(20, 10, 10), (40, 5), (2, 1), (1, 1, 1), (9, 1, 1)])
 def test_trees_may_have_unequal_numbers_of_clusters(tmp_path: Path, counts) -> None:
     lines = (f"{tree},{k + 1},1,7,9" for tree, count in enumerate(counts) for k in range(count))
     table = read_calipers(save(tmp_path, f"tree,cluster,fruit,{DAYS[0]},{DAYS[1]}", *lines))
     assert table.summary.days[0].clusters == sum(counts)
+
+
+@pytest.mark.parametrize("later", ["1,4 1,2 1,3 2,1 2,5", "1,1 1,2 1,3 2,1 2,5"])
+def test_a_tag_that_turns_up_on_another_tree_is_refused(tmp_path: Path, later: str) -> None:
+    places = {DAYS[0]: "1,1 1,2 1,3 2,4 2,5", DAYS[1]: later}
+    lines = (f"{place},1,{day},8" for day in places for place in places[day].split())
+    with pytest.raises(InputError, match="Were tags swapped"):
+        read_calipers(save(tmp_path, "tree,cluster,fruit,date,size", *lines))
 
 
 def test_repeated_fruit_names_the_columns_that_were_not_read(tmp_path: Path) -> None:
