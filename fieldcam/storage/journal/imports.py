@@ -38,7 +38,26 @@ def expand_tables(active: Sequence[Entry], tables: Sequence[Table]) -> Sequence[
     for table in current:
         entries += _expand_table(table, has_rows=table in latest.values())
     entries += _keep_labels(entries, current, [k for k in tables if k.entry.id not in active_ids])
-    return sorted(entries, key=attrgetter("order"))
+    return list(_complete_trees(sorted(entries, key=attrgetter("order"))))
+
+
+def _complete_trees(entries: Iterable[Entry]) -> Iterator[Entry]:
+    """Yield some entries. Where a table lacks a column about trees, what was said before stays."""
+    known: dict[str, events.TreeTreated] = {}
+    for entry in entries:
+        is_table = isinstance(entry.command, events.TableImported) and not format5.is_import(entry)
+        stated = list(entry.events)
+        for index, tree in enumerate(entry.events):
+            if isinstance(tree, events.TreeTreated):
+                if is_table and (earlier := known.get(tree.label)):
+                    stated[index] = tree = replace(
+                        tree,
+                        treatment=tree.treatment or earlier.treatment,
+                        replicate=tree.replicate or earlier.replicate,
+                        plot=tree.plot or earlier.plot,
+                    )
+                known[tree.label] = tree
+        yield entry if tuple(stated) == entry.events else replace(entry, events=tuple(stated))
 
 
 @lru_cache(maxsize=64)
@@ -123,8 +142,9 @@ def find_sprayed_tags(
     history: dict[Entry, Sequence[events.Event]] = {entry: entry.events for entry in active}
     for table in tables:
         block, trees = table.event.block, table.event.trees
+        labels = (k for tree in trees for k in _iter_labels(block, tree, tree.clusters))
         history[table.entry] = [
-            k for tree in trees for k in _iter_labels(block, tree, tree.clusters)
+            k for k in labels if not isinstance(k, events.TreeTreated) or k.treatment
         ]
     treatment_of: dict[str | None, str] = {}
     tree_of: dict[int, str | None] = {}

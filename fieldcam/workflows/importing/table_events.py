@@ -82,19 +82,11 @@ def build_trees(
     return tuple(replace(tree, clusters=tuple(clusters_of[tree.label])) for tree in trees)
 
 
-def complete_tree(tree: TableTree, season: StoredSeason) -> TableTree:
-    """Return a tree with the block's spelling of its treatment, and what else the block knows."""
-    if not tree.label:
-        return tree
-    known = season.get_tree(tree.label)
-    if not (tree.treatment or tree.replicate or tree.plot or tree.name != tree.label):
-        return tree  # It says nothing that would replace what is known.
-    return replace(
-        tree,
-        treatment=choose_spelling(tree.treatment, season.treatments) or known.treatment,
-        replicate=tree.replicate or known.replicate,
-        plot=tree.plot or known.plot,
-    )
+def respell_treatments(table: TableImported, season: Season) -> TableImported:
+    """Return a table with the block's spelling of each treatment."""
+    known = season.treatments
+    trees = (replace(k, treatment=choose_spelling(k.treatment, known)) for k in table.trees)
+    return replace(table, trees=tuple(trees))
 
 
 def _rename_fruit(

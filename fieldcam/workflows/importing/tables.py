@@ -23,7 +23,7 @@ from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId, Group, Presence, Setting, Tree
 from fieldcam.types.blocks import GROUP_SEPARATOR, fold_replicate
 from fieldcam.workflows.importing.table_changes import TableImport, compare_table
-from fieldcam.workflows.importing.table_events import build_trees, complete_tree
+from fieldcam.workflows.importing.table_events import build_trees, respell_treatments
 
 MAX_LISTED_CHANGES = 10
 _TARGETS = frozenset({Setting.TARGET_FRUIT_PER_TREE, Setting.TARGET_FRUIT_PER_CM2})
@@ -110,8 +110,8 @@ def _store_block(
         answers=tuple(sorted(answer.name for answer in tables[0].stated.assumptions.answers)),
         checksum=tables[0].checksum,
     )
-    trees = build_trees(head, tables, before, earlier, ensure_visit)
-    stored = replace(head, trees=tuple(complete_tree(tree, before) for tree in trees))
+    read = replace(head, trees=build_trees(head, tables, before, earlier, ensure_visit))
+    stored = respell_treatments(read, before)
     is_repeated = all(table.event == stored for table in earlier) and bool(earlier)
     if is_repeated and not replaces and common.items() <= before.get_settings().items():
         result = compare_table(stored, earlier, before, before)
@@ -120,7 +120,7 @@ def _store_block(
     _remove(store, earlier)
     check_season(store, name, days)
     rest = store.load_season(block)
-    stored = replace(head, trees=tuple(complete_tree(tree, rest) for tree in trees))
+    stored = respell_treatments(read, rest)
     store.append(stored)
     if rest.block.season != (year := min(days | rest.visits.keys()).year):
         store.append(*(events.BlockDated(member, year) for member in rest.block.members))

@@ -317,6 +317,15 @@ def test_options_and_columns_come_and_go_with_their_file(laptop: Laptop) -> None
     assert read_settings() == ({}, [])
 
 
+def test_a_file_keeps_no_column_of_another_file(laptop: Laptop) -> None:
+    trees = "SELECT DISTINCT treatment, replicate FROM fruitlets"
+    store(laptop, "first.csv", make_sizes(1, days=DAYS[:1]), treatment="NAA")
+    store(laptop, "second.csv", make_sizes(1, days=DAYS[1:]), rep=1)
+    assert query(laptop, trees) == [("NAA", "1")]
+    withdraw(laptop, "first.csv")
+    assert query(laptop, trees) == [(None, "1")]
+
+
 def move_to_year(sizes: Sizes, year: int) -> Sizes:
     return {(*key[:3], key[3].replace("2026", str(year))): mm for key, mm in sizes.items()}
 
