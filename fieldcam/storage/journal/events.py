@@ -20,7 +20,7 @@ from typing import Annotated, ClassVar, Self
 import msgspec
 from msgspec import Meta
 
-from fieldcam._util.text import format_count, is_valid_name
+from fieldcam._util.text import fold_name, format_count, is_valid_name
 from fieldcam.types import Answer, Detection, Exposure, PixelFormat, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.serialization import check_detection
@@ -406,6 +406,10 @@ class TableImported(BlockEvent, frozen=True):
     """The names of the `Assumption`s that the user chose for its blank cells."""
     checksum: Line = ""
     """The same for the same rows of the same bytes, however those were decoded."""
+
+    def is_named(self, file: str) -> bool:
+        """Return whether its file has a name, in any case, as on Windows and macOS."""
+        return fold_name(self.file) == fold_name(file)
 
     @property
     def clusters(self) -> list[TableCluster]:

@@ -129,11 +129,14 @@ class Register:
         """Return a tag that no cluster has had."""
         return next(tag_id for tag_id in count(self._highest_tag + 1) if tag_id not in avoided)
 
-    def number_fruit(self, tag_id: int, names: Iterable[str]) -> dict[str, int]:
+    def number_fruit(self, tag_id: int, names: Collection[str]) -> dict[str, int]:
         """Return the number of each of a cluster's fruit names, which a number keeps if it can."""
         numbers = {name: number for number, name in self.fruit.get(tag_id, {}).items()}
+        respelled = {fold_name(name): k for name, k in numbers.items() if name not in names}
         for name in sorted(names, key=lambda name: parse_fruit_number(name) is None):
-            if name not in numbers:
+            if name not in numbers and fold_name(name) in respelled:
+                numbers[name] = respelled.pop(fold_name(name))
+            elif name not in numbers:
                 free = (number for number in count(1) if number not in numbers.values())
                 wanted = parse_fruit_number(name)
                 numbers[name] = wanted if wanted and wanted not in numbers.values() else next(free)

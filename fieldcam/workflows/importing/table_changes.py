@@ -47,7 +47,7 @@ def compare_table(
         else:
             source = lines[-1].entry.command
             change = f"{place}: {_format_value(stored)}, now {_format_value(row)}"
-            if isinstance(source, TableImported) and source.file == table.file:
+            if isinstance(source, TableImported) and source.is_named(table.file):
                 result.changes.append(change)
             elif row.is_blank:
                 continue  # It contradicts nothing else.

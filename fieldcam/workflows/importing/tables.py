@@ -154,7 +154,7 @@ def _find_imports(
     """
     versions: dict[str, list[Table]] = {}
     for table in season.tables:
-        if table.event.file == file:
+        if table.event.is_named(file):
             key = "" if format5.is_import(table.entry) else table.event.checksum
             versions.setdefault(key, []).append(table)
     files = list(versions.values())
@@ -240,7 +240,7 @@ def withdraw_table(store: Store, file: str, block: str | None) -> list[str]:
 
     def withdraw() -> list[str]:
         named = store.iter_seasons() if block is None else _load_family(store, block).values()
-        seasons = [k for k in named if any(table.event.file == file for table in k.tables)]
+        seasons = [k for k in named if any(table.event.is_named(file) for table in k.tables)]
         if not seasons:
             where = "any block" if block is None else f"block {block}"
             hint = "Give it the name that it had."

@@ -326,6 +326,17 @@ def test_a_file_keeps_no_column_of_another_file(laptop: Laptop) -> None:
     assert query(laptop, trees) == [(None, "1")]
 
 
+def test_the_case_of_a_fruits_or_a_files_name_is_ignored(laptop: Laptop) -> None:
+    first, second = make_sizes(1, days=DAYS[:1]), make_sizes(1, days=DAYS[1:])
+    store(laptop, "first.csv", make_sizes(1, "123", fruits=("King", "Side"), days=DAYS[:1]))
+    store(laptop, "second.csv", second)
+    assert query(laptop, "SELECT count(DISTINCT number) FROM fruitlets") == [(2,)]
+    store(laptop, "FIRST.csv", first, replaces=True)
+    assert read_sizes(laptop) == first | second
+    withdraw(laptop, "Second.csv")
+    assert read_sizes(laptop) == first
+
+
 def move_to_year(sizes: Sizes, year: int) -> Sizes:
     return {(*key[:3], key[3].replace("2026", str(year))): mm for key, mm in sizes.items()}
 
