@@ -35,6 +35,7 @@ from fieldcam.formats.spreadsheets.columns import (
 from fieldcam.formats.spreadsheets.dates import DateCell
 from fieldcam.formats.spreadsheets.detection import find_tree
 from fieldcam.formats.spreadsheets.exports import (
+    ASSUMED,
     STATE,
     StateColumns,
     find_long_columns,
@@ -221,14 +222,17 @@ def _wide_layout(
 
     `fruit` is the column with the fruitlets' names, or None if they have none.
     """
-    has_states = any(name.startswith(STATE) for name in table.columns)
+    # The export of an imported table is read by a table's rules, so a visit can be added to it.
+    is_imported = any(text for name, text in row.cells.items() if name.startswith(f"{ASSUMED}."))
+    needs_states = not is_imported and any(name.startswith(STATE) for name in table.columns)
     name = normalize_fruit_name(row.name(fruit)) if fruit else ""
     has_entries = any(row.cells[column] for column in days)
     if fruit and not name and has_entries:
         raise InputError(f"{row.location}: the fruit has no name.")
     for column, day in days.items():
         others = find_wide_columns(table, day.text)
-        if (name or has_entries) and (not has_states or row.cells.get(others.state or "")):
+        is_listed = row.cells[others.state] if others.state else not needs_states
+        if (name or has_entries) and is_listed:
             yield _SizeColumn(column, name, day, others)
 
 

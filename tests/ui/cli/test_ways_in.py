@@ -1,5 +1,6 @@
 """The same sizes give the same forecast as a file, stored, exported and at an office."""
 
+import csv
 import json
 from operator import itemgetter
 from pathlib import Path
@@ -84,3 +85,19 @@ def test_an_import_stores_the_answer_about_blanks(capsys: Capture, tmp_path: Pat
     sources = [table, *answer], ["--data", data], [tmp_path / "wide.csv"], [table]
     answered, stored, exported, guessed = (forecast(capsys, *k)[0][:-1] for k in sources)
     assert answered == stored == exported != guessed
+
+
+def test_an_imported_table_is_continued_in_its_export(capsys: Capture, tmp_path: Path) -> None:
+    rows = simulate_rows(1, {"": 0.35})
+    blanked = [row | {"diameter_mm": ""} if row["diameter_mm"] == "fallen" else row for row in rows]
+    for row in blanked:  # A skipped cluster makes the export need states.
+        if (row["rep"], row["cluster"]) == (1, 1) and row["date"] == DAYS[1]:
+            row["diameter_mm"] = ""
+    early = write_rows(tmp_path / "early.csv", [k for k in blanked if k["date"] != DAYS[-1]])
+    data, wide = tmp_path / "data", tmp_path / "wide.csv"
+    succeed(capsys, "import", early, "--block", "Gala", "--data", data)
+    succeed(capsys, "export", "wide", wide, "--data", data)
+    exported = csv.DictReader(wide.read_text("utf-8-sig").splitlines())
+    last = [row["diameter_mm"] for row in blanked if row["date"] == DAYS[-1]]
+    write_rows(wide, [k | {f"diam.{DAYS[-1]}": mm} for k, mm in zip(exported, last, strict=True)])
+    assert forecast(capsys, wide) == forecast(capsys, write_rows(tmp_path / "all.csv", blanked))
