@@ -3,6 +3,7 @@
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from fieldcam._util.text import fold_name, parse_decimal
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.cells import Placeholder, SizeCell
 from fieldcam.formats.spreadsheets.headers import HeadedTable, TableRow
@@ -33,12 +34,14 @@ class StateColumns:
     def apply(self, size: SizeCell, row: TableRow) -> tuple[SizeCell, float]:
         """Return a size cell with its state, and its match confidence, or raise InputError."""
         if self.state:
-            size = _apply_state(size, row.cells[self.state], row.cell_location(self.state))
+            size = _apply_state(
+                size, fold_name(row.cells[self.state]), row.cell_location(self.state)
+            )
         if self.assumed and (assumed := row.cells[self.assumed]):
             # The sizes are from a table with blanks, so they are read by the rules for one.
             if size.diameter_mm is not None:
                 size = SizeCell(size.diameter_mm)
-            elif assumed.lower() == YES:
+            elif fold_name(assumed) == YES:
                 size = SizeCell(placeholder=Placeholder.EMPTY)
         if self.certainty and (text := row.cells[self.certainty]):
             return size, _parse_confidence(text, row.cell_location(self.certainty))
@@ -99,7 +102,7 @@ def _apply_state(size: SizeCell, text: str, location: str) -> SizeCell:
 
 def _parse_confidence(text: str, location: str) -> float:
     """Parse a match confidence from 0 to 1, or raise InputError citing `location`."""
-    with suppress(ValueError):
-        if 0.0 <= (value := float(text)) <= 1.0:
+    with suppress(InputError):
+        if 0.0 <= (value := parse_decimal(text)) <= 1.0:
             return value
     raise InputError(f"{location}: {text!r} is not a confidence from 0 to 1.")

@@ -173,3 +173,9 @@ def test_the_computers_own_code_page_is_used_and_named(
         assert any(code_page in note and "CSV UTF-8" in note for note in notes)
     path.write_text(path.read_text(code_page), encoding="utf-8")
     assert not read_calipers(path).notes
+
+
+def test_an_export_survives_a_spreadsheet_program(tmp_path: Path) -> None:
+    header = f"cluster;fruit;diam.{DAYS[0]};state.{DAYS[0]};sure.{DAYS[0]}"
+    (fruitlet,) = read_calipers(save(tmp_path, header, "1;1;7,5;Sized;0,45")).record.fruitlets
+    assert [(seen.diameter_mm, seen.confidence) for _, seen in fruitlet.seen_on] == [(7.5, 0.45)]
