@@ -18,7 +18,7 @@ from fieldcam.storage.journal import events
 from fieldcam.storage.journal.entries import Entry, Statement
 from fieldcam.storage.journal.events import TableCluster, TableImported, TableTree
 from fieldcam.storage.journal.old_formats import format5
-from fieldcam.types import EntryId, parse_fruit_number
+from fieldcam.types import EntryId, Tree, parse_fruit_number
 from fieldcam.types.blocks import fold_replicate
 
 FIRST_MADE_UP_TAG = 1001
@@ -150,11 +150,24 @@ def _name_with_row(tree: TableTree) -> str:
 
 def _list_names(tree: TableTree) -> set[str]:
     """Return a tree's name with and without its row, since only some files need the row."""
-    bare = tree.name.removeprefix(f"{tree.row}-")
-    return {fold_name(bare), fold_name(_name_with_row(tree))} - {""}
+    return {_fold_bare_name(tree), fold_name(_name_with_row(tree))} - {""}
 
 
-def _get_place(tree: TableTree) -> tuple[str, ...]:
+def _fold_bare_name(tree: Tree | TableTree) -> str:
+    return fold_name(tree.name.removeprefix(f"{tree.row}-"))
+
+
+def identify_tree(tree: Tree | TableTree) -> tuple[str, ...]:
+    """Return a key of a tree's name and of all that may tell it from its namesakes."""
+    return _fold_bare_name(tree), *_get_place(tree)
+
+
+def qualify_label(tree: TableTree) -> str:
+    """Return a label that tells a tree from its namesakes in other treatments and replicates."""
+    return "-".join(dict.fromkeys(filter(None, (tree.treatment, tree.replicate, tree.name))))
+
+
+def _get_place(tree: Tree | TableTree) -> tuple[str, ...]:
     return *map(fold_name, (tree.row, tree.plot, tree.treatment)), fold_replicate(tree.replicate)
 
 
@@ -170,7 +183,7 @@ def _is_in_other_row(tree: TableTree, other: TableTree) -> bool:
 def _choose_free_label(tree: TableTree, taken: Container[str]) -> str:
     if tree.label not in taken:
         return tree.label
-    longer = "-".join(dict.fromkeys(filter(None, (tree.treatment, tree.replicate, tree.name))))
+    longer = qualify_label(tree)
     numbered = (f"{longer} ({number})" for number in count(2))
     return longer if longer not in taken else next(k for k in numbered if k not in taken)
 

@@ -16,7 +16,7 @@ from fieldcam.storage.journal.events import (
     TableSheet,
     TableTree,
 )
-from fieldcam.storage.journal.labels import Register, Table
+from fieldcam.storage.journal.labels import Register, Table, qualify_label
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer, EntryId, Presence, Tree
@@ -49,7 +49,8 @@ def build_trees(
     read = [pair for table in tables for pair in _read_trees(head.file, table)]
     labels = Counter(tree.label for tree, _ in read)
     proposed = tuple(
-        _qualify(tree) if labels[tree.label] > 1 and tree.label else tree for tree, _ in read
+        replace(tree, label=qualify_label(tree)) if labels[tree.label] > 1 and tree.label else tree
+        for tree, _ in read
     )
     register = _build_register(season)
     renamable = {tree.label for table in replaced for tree in table.event.trees}
@@ -128,12 +129,6 @@ def _read_trees(file: str, table: CaliperTable) -> Iterator[tuple[TableTree, dic
 def _describe_tree(label: str, tree: Tree) -> TableTree:
     place = tree.treatment, tree.replicate, tree.plot, tree.row
     return TableTree(label, tree.name, *place, dict(tree.settings))
-
-
-def _qualify(tree: TableTree) -> TableTree:
-    """Return a tree under a label that tells it from its namesakes in other treatments."""
-    parts = dict.fromkeys(filter(None, (tree.treatment, tree.replicate, tree.name)))
-    return replace(tree, label="-".join(parts))
 
 
 def _collect_sheets(table: CaliperTable) -> dict[int, _Sheets]:

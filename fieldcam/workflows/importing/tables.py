@@ -10,25 +10,25 @@ from datetime import date
 
 from msgspec.structs import replace
 
-from fieldcam._util.text import fold_name, format_count, normalize_name
+from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.growth.crop import TreeSettings
 from fieldcam.season.commands.blocks import check_season
 from fieldcam.storage.journal import events
-from fieldcam.storage.journal.labels import Table
+from fieldcam.storage.journal.labels import Table, identify_tree
 from fieldcam.storage.journal.old_formats import format5
 from fieldcam.storage.journal.season import Season
 from fieldcam.storage.store.store import Store
-from fieldcam.types import EntryId, Group, Presence, Setting, Tree
-from fieldcam.types.blocks import GROUP_SEPARATOR, fold_replicate
+from fieldcam.types import EntryId, Group, Presence, Setting
+from fieldcam.types.blocks import GROUP_SEPARATOR
 from fieldcam.workflows.importing.table_changes import TableImport, compare_table
 from fieldcam.workflows.importing.table_events import build_trees, respell_treatments
 
 MAX_LISTED_CHANGES = 10
 _TARGETS = frozenset({Setting.TARGET_FRUIT_PER_TREE, Setting.TARGET_FRUIT_PER_CM2})
 _Place = tuple[tuple[str, ...], int, date]
-"""A tree as from `_identify_tree`, a cluster's number and a day."""
+"""A tree as from `identify_tree`, a cluster's number and a day."""
 
 
 def import_table(
@@ -96,7 +96,7 @@ def _store_block(
         return visits[day]
 
     places = {
-        (_identify_tree(table.observed.get_tree(tag_id)), table.observed.get_cluster(tag_id), day)
+        (identify_tree(table.observed.get_tree(tag_id)), table.observed.get_cluster(tag_id), day)
         for table in tables
         for tag_id, day in {(cell.cluster, cell.day) for cell in table.cells}
     }
@@ -178,21 +178,13 @@ def _find_imports(
 def _locate_sheets(tables: Sequence[Table], season: Season) -> dict[tuple[int, date], _Place]:
     """Return the place of each sheet of some tables, by its tag and its day."""
     return {
-        (cluster.tag_id, day): (_identify_tree(tree), cluster.number, day)
+        (cluster.tag_id, day): (identify_tree(tree), cluster.number, day)
         for table in tables
         for tree in table.event.trees
         for cluster in tree.clusters
         for sheet in cluster.sheets
         if (day := season.days.get(sheet.visit))
     }
-
-
-def _identify_tree(tree: Tree | events.TableTree) -> tuple[str, ...]:
-    """Return a tree's name with all that may tell it from its namesakes."""
-    name = tree.name.removeprefix(f"{tree.row}-")
-    return *map(fold_name, (name, tree.row, tree.plot, tree.treatment)), fold_replicate(
-        tree.replicate
-    )
 
 
 def _remove(store: Store, tables: Sequence[Table]) -> None:
