@@ -10,18 +10,10 @@ import numpy as np
 
 from fieldcam.growth.assumptions import Assumption
 from fieldcam.growth.intervals import FruitletInterval
-from fieldcam.growth.rates import (
-    FlaggedSize,
-    Growth,
-    GrowthFlag,
-)
-from fieldcam.growth.reference import (
-    Reference,
-)
+from fieldcam.growth.rates import FlaggedSize, Growth, GrowthFlag
+from fieldcam.growth.reference import Reference
 from fieldcam.growth.sample import UNSEEN_FACTORS, Sample
-from fieldcam.growth.visits import (
-    BlockVisit,
-)
+from fieldcam.growth.visits import BlockVisit
 from fieldcam.types import FruitletRecord
 
 

@@ -35,20 +35,10 @@ from fieldcam.growth.fates import (
     predict_fruitlets,
 )
 from fieldcam.growth.intervals import explain_no_growth, summarize_interval
-from fieldcam.growth.rates import (
-    REFERENCE_COUNT,
-    Growth,
-    GrowthFlag,
-)
-from fieldcam.growth.reference import (
-    Reference,
-    list_plausible_rules,
-)
+from fieldcam.growth.rates import REFERENCE_COUNT, Growth, GrowthFlag
+from fieldcam.growth.reference import Reference, list_plausible_rules
 from fieldcam.growth.sample import Sample
-from fieldcam.growth.tally import (
-    Tally,
-    UnratedFruitlets,
-)
+from fieldcam.growth.tally import Tally, UnratedFruitlets
 from fieldcam.growth.tree_variation import SampledCluster, count_trees, draw_tree_errors
 from fieldcam.growth.typos import Typo, exclude_suspect_sizes
 from fieldcam.growth.unmeasured import (

@@ -17,11 +17,7 @@ from fieldcam.formats.spreadsheets.columns import (
     list_size_columns,
     visit_columns,
 )
-from fieldcam.formats.spreadsheets.dates import (
-    is_date_like,
-    may_be_same_day,
-    strip_time,
-)
+from fieldcam.formats.spreadsheets.dates import is_date_like, may_be_same_day, strip_time
 from fieldcam.formats.spreadsheets.exports import list_exported_columns
 from fieldcam.formats.spreadsheets.forms import is_entry_time, is_other_event
 from fieldcam.formats.spreadsheets.groups import is_group_heading

@@ -23,30 +23,14 @@ from fieldcam.formats.spreadsheets.accounting import (
 )
 from fieldcam.formats.spreadsheets.blanks import StatedBlock
 from fieldcam.formats.spreadsheets.cells import FALLEN
-from fieldcam.formats.spreadsheets.columns import (
-    visit_columns,
-)
-from fieldcam.formats.spreadsheets.dates import (
-    Calendar,
-    DateCell,
-    parse_dates,
-)
-from fieldcam.formats.spreadsheets.detection import (
-    name_fruit_by_row,
-)
+from fieldcam.formats.spreadsheets.columns import visit_columns
+from fieldcam.formats.spreadsheets.dates import Calendar, DateCell, parse_dates
+from fieldcam.formats.spreadsheets.detection import name_fruit_by_row
 from fieldcam.formats.spreadsheets.exports import is_matched_by_size
 from fieldcam.formats.spreadsheets.groups import split_groups
-from fieldcam.formats.spreadsheets.headers import (
-    HeadedTable,
-)
+from fieldcam.formats.spreadsheets.headers import HeadedTable
 from fieldcam.formats.spreadsheets.layouts import CaliperCell, parse_cells
-from fieldcam.formats.spreadsheets.ledger import (
-    FRUIT_NUMBERS,
-    IGNORE,
-    Ledger,
-    Omission,
-    Roles,
-)
+from fieldcam.formats.spreadsheets.ledger import FRUIT_NUMBERS, IGNORE, Ledger, Omission, Roles
 from fieldcam.formats.spreadsheets.readers import read_sheets
 from fieldcam.formats.spreadsheets.readings import check_fruit_numbers, list_readings
 from fieldcam.formats.spreadsheets.record import build_record

@@ -5,13 +5,9 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from fieldcam.errors import InputError
-from fieldcam.formats.spreadsheets.cells import (
-    DECIMAL,
-)
+from fieldcam.formats.spreadsheets.cells import DECIMAL
 from fieldcam.formats.spreadsheets.dates import is_date_like
-from fieldcam.formats.spreadsheets.exports import (
-    is_exported,
-)
+from fieldcam.formats.spreadsheets.exports import is_exported
 from fieldcam.formats.spreadsheets.forms import is_circumstance, is_person, is_visit_date
 from fieldcam.formats.spreadsheets.headers import (
     PLOT,
@@ -23,9 +19,7 @@ from fieldcam.formats.spreadsheets.headers import (
     HeadedTable,
     column_names,
 )
-from fieldcam.formats.spreadsheets.sheets import (
-    parse_whole_number,
-)
+from fieldcam.formats.spreadsheets.sheets import parse_whole_number
 from fieldcam.formats.spreadsheets.trees import find_readable_settings
 
 CLUSTER = (

@@ -36,15 +36,8 @@ from fieldcam.formats.spreadsheets.headers import (
     guess_table,
 )
 from fieldcam.formats.spreadsheets.instruments import MEASURED_BY, names_camera
-from fieldcam.formats.spreadsheets.ledger import (
-    IGNORE,
-    LATERAL,
-    Roles,
-    name_column,
-)
-from fieldcam.formats.spreadsheets.sheets import (
-    Sheet,
-)
+from fieldcam.formats.spreadsheets.ledger import IGNORE, LATERAL, Roles, name_column
+from fieldcam.formats.spreadsheets.sheets import Sheet
 from fieldcam.formats.spreadsheets.trials import join_rates, name_trial_columns
 
 _TREE_TITLE = re.compile(r"tree\W*(\d+)\W*", re.IGNORECASE)

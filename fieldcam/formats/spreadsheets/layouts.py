@@ -12,11 +12,7 @@ from itertools import zip_longest
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
-from fieldcam.formats.spreadsheets.cells import (
-    FOOTNOTE,
-    SizeCell,
-    parse_size_cell,
-)
+from fieldcam.formats.spreadsheets.cells import FOOTNOTE, SizeCell, parse_size_cell
 from fieldcam.formats.spreadsheets.columns import (
     CLUSTER,
     DATE,
@@ -53,11 +49,7 @@ from fieldcam.formats.spreadsheets.headers import (
     parse_tree,
 )
 from fieldcam.formats.spreadsheets.instruments import MEASURED_BY, parse_instrument
-from fieldcam.formats.spreadsheets.ledger import (
-    FRUIT_NUMBERS,
-    IGNORE,
-    Roles,
-)
+from fieldcam.formats.spreadsheets.ledger import FRUIT_NUMBERS, IGNORE, Roles
 from fieldcam.formats.spreadsheets.rows import parse_cluster
 from fieldcam.formats.spreadsheets.sheets import (
     MAX_QUOTED_CHARS,

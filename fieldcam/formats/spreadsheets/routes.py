@@ -35,11 +35,7 @@ from fieldcam.formats.spreadsheets.patterns import is_function
 from fieldcam.formats.spreadsheets.readers import read_sheets
 from fieldcam.formats.spreadsheets.rows import find_summary_rows
 from fieldcam.formats.spreadsheets.sheets import Problems, check_limit, parse_whole_number, quote
-from fieldcam.formats.spreadsheets.trees import (
-    find_setting_columns,
-    name_trees,
-    read_settings,
-)
+from fieldcam.formats.spreadsheets.trees import find_setting_columns, name_trees, read_settings
 from fieldcam.formats.spreadsheets.trials import (
     is_treatment_heading,
     join_rates,

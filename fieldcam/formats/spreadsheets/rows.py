@@ -5,12 +5,7 @@ from collections import Counter
 from collections.abc import Set
 from itertools import pairwise
 
-from fieldcam.formats.spreadsheets.cells import (
-    DECIMAL,
-    FALLEN,
-    NOT_MEASURED,
-    PLACEHOLDERS,
-)
+from fieldcam.formats.spreadsheets.cells import DECIMAL, FALLEN, NOT_MEASURED, PLACEHOLDERS
 from fieldcam.formats.spreadsheets.columns import (
     CLUSTER,
     DATE,
@@ -22,18 +17,9 @@ from fieldcam.formats.spreadsheets.columns import (
     visit_columns,
 )
 from fieldcam.formats.spreadsheets.dates import is_date_like
-from fieldcam.formats.spreadsheets.headers import (
-    ROW,
-    TREE,
-    HeadedTable,
-    TableRow,
-)
-from fieldcam.formats.spreadsheets.ledger import (
-    SUMMARY,
-)
-from fieldcam.formats.spreadsheets.sheets import (
-    parse_whole_number,
-)
+from fieldcam.formats.spreadsheets.headers import ROW, TREE, HeadedTable, TableRow
+from fieldcam.formats.spreadsheets.ledger import SUMMARY
+from fieldcam.formats.spreadsheets.sheets import parse_whole_number
 
 _CLUSTER_PREFIX = re.compile(r"^(?:c|cl|cluster|spur|tag)?[ #.-]*", re.IGNORECASE)
 

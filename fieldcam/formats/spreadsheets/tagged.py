@@ -6,24 +6,12 @@ from dataclasses import replace
 from datetime import date
 from itertools import pairwise
 
-from fieldcam.formats.spreadsheets.accounting import (
-    Ledgers,
-)
-from fieldcam.formats.spreadsheets.columns import (
-    CLUSTER,
-    TAG,
-)
-from fieldcam.formats.spreadsheets.detection import (
-    find_any_table,
-)
-from fieldcam.formats.spreadsheets.ledger import (
-    IGNORE,
-    name_column,
-)
+from fieldcam.formats.spreadsheets.accounting import Ledgers
+from fieldcam.formats.spreadsheets.columns import CLUSTER, TAG
+from fieldcam.formats.spreadsheets.detection import find_any_table
+from fieldcam.formats.spreadsheets.ledger import IGNORE, name_column
 from fieldcam.formats.spreadsheets.readings import check_fruit_numbers
-from fieldcam.formats.spreadsheets.sizes import (
-    FruitOnDay,
-)
+from fieldcam.formats.spreadsheets.sizes import FruitOnDay
 
 
 def ignore_beside_tags(ledgers: Ledgers) -> dict[str, str]:

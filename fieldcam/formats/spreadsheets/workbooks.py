@@ -5,10 +5,7 @@ from pathlib import Path
 
 from fieldcam._util.limits import MAX_DATES, MAX_FRUITS, MAX_SIZES
 from fieldcam.errors import InputError
-from fieldcam.formats.spreadsheets.accounting import (
-    Ledgers,
-    drop_ignored,
-)
+from fieldcam.formats.spreadsheets.accounting import Ledgers, drop_ignored
 from fieldcam.formats.spreadsheets.columns import (
     CLUSTER,
     DATE,
@@ -19,24 +16,10 @@ from fieldcam.formats.spreadsheets.columns import (
     list_size_columns,
     visit_columns,
 )
-from fieldcam.formats.spreadsheets.dates import (
-    count_days,
-)
-from fieldcam.formats.spreadsheets.detection import (
-    find_any_table,
-    find_caliper_table,
-)
-from fieldcam.formats.spreadsheets.headers import (
-    ROW,
-    TREE,
-    HeadedTable,
-)
-from fieldcam.formats.spreadsheets.ledger import (
-    IGNORE,
-    Omission,
-    Roles,
-    name_column,
-)
+from fieldcam.formats.spreadsheets.dates import count_days
+from fieldcam.formats.spreadsheets.detection import find_any_table, find_caliper_table
+from fieldcam.formats.spreadsheets.headers import ROW, TREE, HeadedTable
+from fieldcam.formats.spreadsheets.ledger import IGNORE, Omission, Roles, name_column
 from fieldcam.formats.spreadsheets.readers import read_sheets
 from fieldcam.formats.spreadsheets.sheets import check_limit
 
