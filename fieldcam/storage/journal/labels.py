@@ -280,12 +280,15 @@ def _unify_tables(history: _History) -> Mapping[EntryId, Table]:
     """Return the table of each import with the unified names."""
     register = Register()
     tables: dict[EntryId, Table] = {}
+    shared = format5.find_shared_tags(
+        _read_table(entry).event for entry in history.imports if format5.is_import(entry)
+    )
     for index, entry in enumerate(history.imports):
         table = _read_table(entry)
         if not format5.is_import(entry):
             seen = history.as_seen_by(entry)
             if seen.imports != history.imports[:index]:
-                renamed = _rename_table(table.event, _translate(seen, tables), register)
+                renamed = _rename_table(table.event, _translate(seen, tables), register, shared)
                 table = table if renamed == table.event else Statement(renamed, entry)
         register.add_table(table.event)
         tables[entry.id] = table
@@ -312,15 +315,22 @@ def _translate_entry(entry: Entry, history: _History) -> Entry:
     return entry if is_same else replace(entry, events=translated)
 
 
-def _rename_table(table: TableImported, known: _Translation, register: Register) -> TableImported:
-    """Translate the names that a table's author knew, and look up the others by their labels."""
+def _rename_table(
+    table: TableImported, known: _Translation, register: Register, shared: Container[int]
+) -> TableImported:
+    """Translate the names that a table's author knew, and look up the others by their labels.
+
+    A `shared` tag stands for several clusters, so it is looked up too.
+    """
     is_new = [tree.label not in known.labels for tree in table.trees]
     new_trees = tuple(tree for tree, new in zip(table.trees, is_new, strict=True) if new)
     named = iter(register.name_trees(replace(table, trees=new_trees), known.labels.values()))
     own_tags = set(table.tag_ids)
 
     def rename_cluster(cluster: TableCluster, label: str) -> TableCluster:
-        tag_id = known.tags.get(cluster.tag_id, register.find_tag(label, cluster.number))
+        tag_id = known.tags.get(cluster.tag_id)
+        if tag_id is None or tag_id in shared:
+            tag_id = register.find_tag(label, cluster.number)
         if tag_id is None:
             is_free = register.is_free(cluster.tag_id, label, cluster.number)
             tag_id = cluster.tag_id if is_free else register.make_up_tag(own_tags)

@@ -178,19 +178,22 @@ def _choose_tags(
     found = {(label, number): register.find_tag(label, number) for label, number, _ in clusters}
     tags = {place: tag_id for place, tag_id in found.items() if tag_id is not None}
     used = set(tags.values())
+    others = [table for table in season.tables if table not in replaced]
+    held = Register(table.event for table in others).clusters
+    own = Register(table.event for table in replaced).clusters
     former = {
         (cluster.number, season.days.get(sheet.visit), sizes_mm): cluster.tag_id
         for table in replaced
         for cluster in table.event.clusters
+        # In format 5, another laptop's file may have the same tag for another cluster.
+        if held.get(cluster.tag_id) in (None, own[cluster.tag_id])
         for sheet in cluster.sheets
         if (sizes_mm := _select_sizes(row.value for row in sheet.rows))
     }
     are_unique = len(numbers) == len(clusters)
     # The numbers of a single tree do not show whether they restart on the next one.
     are_tags = are_unique and len({label for label, _, _ in clusters}) > 1
-    others = [table for table in season.tables if table not in replaced]
     imported = Register(table.event for table in (*season.former_tables, *season.tables)).clusters
-    held = Register(table.event for table in others).clusters
 
     def is_own_tag(label: str, number: int) -> bool:
         if not are_unique or number in used:

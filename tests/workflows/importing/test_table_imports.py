@@ -397,6 +397,39 @@ def test_an_import_of_format_5_is_replaced_and_withdrawn(tmp_path: Path) -> None
     assert not list(iter_old_rows(data))
 
 
+def store_in_format_5(laptop: Laptop, file: str, tree: str, sizes: Sizes) -> None:
+    """Store one tree of numbered fruit as 0.12.0 did, under tags from 1001."""
+    with laptop.opened() as opened, pytest.MonkeyPatch.context() as patch:
+        patch.setattr("fieldcam.storage.journal.entries.FORMAT", 5)
+        block = opened.ensure_block(events.BlockCreated("Gala"))
+        stated = [events.TableImported(block, file), events.TreeListed(block, tree)]
+        for (_, cluster, fruit, day), size_mm in sizes.items():
+            scan = opened.ensure_visit(block, date.fromisoformat(day)), 1000 + cluster
+            stated += (
+                events.TagAssigned(block, scan[1], tree, cluster=cluster),
+                events.Calipered(*scan, number=int(fruit), diameter_mm=size_mm),
+                events.CalipersFinished(*scan),
+            )
+        opened.append(*stated)
+
+
+@pytest.mark.parametrize("is_at_office", [False, True])
+def test_importing_again_restores_the_trees_that_format_5_lost(
+    farm: Farm, is_at_office: bool
+) -> None:
+    crews = {"1": farm.ann, "2": farm.bob}
+    sizes = {tree: make_sizes(tree, tree, fruits=["1"]) for tree in crews}
+    for tree, crew in crews.items():
+        store_in_format_5(crew, f"{tree}.csv", tree, sizes[tree])
+        crew.send(farm.stick)
+    farm.office.ingest(farm.stick)
+    assert read_sizes(farm.office) in sizes.values()
+    for tree, crew in crews.items():
+        store(farm.office if is_at_office else crew, f"{tree}.csv", sizes[tree], replaces=True)
+    farm.sync()
+    assert read_sizes(farm.office) == sizes["1"] | sizes["2"]
+
+
 def test_each_date_is_tracked_once(laptop: Laptop, monkeypatch: pytest.MonkeyPatch) -> None:
     days = [date(2026, 5, day) for day in range(1, 21)]
     store(laptop, "gala.csv", {("1", 1, "1", str(day)): 7 + day.day / 2 for day in days})

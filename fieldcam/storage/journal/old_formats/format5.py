@@ -25,6 +25,15 @@ def drop_withdrawn(entries: Iterable[Entry], undos: Iterable[Entry]) -> list[Ent
     return [entry for entry in entries if entry.id not in undone]
 
 
+def find_shared_tags(tables: Iterable[events.TableImported]) -> set[int]:
+    """Return the tags that two laptops gave to different clusters, which format 5 allowed."""
+    places: dict[int, set[tuple[str, int]]] = {}
+    for tree in (tree for table in tables for tree in table.trees if tree.label):
+        for cluster in tree.clusters:
+            places.setdefault(cluster.tag_id, set()).add((tree.label, cluster.number))
+    return {tag_id for tag_id, found in places.items() if len(found) > 1}
+
+
 def read_table(entry: Entry) -> events.TableImported:
     """Return the head of such an entry, with the tree and the rows of its other events."""
     head, *stated = entry.events
