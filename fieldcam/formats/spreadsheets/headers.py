@@ -483,8 +483,9 @@ def make_tree_names(trees: Sequence[TreeRef]) -> tuple[list[str], str]:
         )
     names = [f"{ref.row}-{ref.tree}" if ref.row and ref.tree else ref.tree for ref in trees]
     example = next(ref for ref in trees if ref.tree == again and ref.row)
+    unit = "plot" if example.row == example.plot else "row"
     note = (
-        f"Tree numbers restart in each row, so tree {again} of row {example.row} was"
+        f"Tree numbers restart in each {unit}, so tree {again} of {unit} {example.row} was"
         f" renamed {example.row}-{again}."
     )
     return names, note

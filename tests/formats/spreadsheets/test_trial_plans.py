@@ -100,6 +100,12 @@ def test_a_route_names_the_other_columns_that_it_does_not_use(tmp_path: Path) ->
     assert route.notes == ("Not used: column variety, column height.",)
 
 
+def test_trees_that_restart_in_each_plot_are_named_after_it(tmp_path: Path) -> None:
+    lines = "UTC,101,1,1", "UTC,101,2,2", "NAA,102,1,3", "NAA,102,2,4"
+    (note,) = read_route(save(tmp_path, "treatment,plot,tree,tag", *lines)).notes
+    assert note.endswith("each plot, so tree 1 of plot 101 was renamed 101-1.")
+
+
 def test_the_plot_is_the_unit_of_a_difference(tmp_path: Path) -> None:
     plots, trees = [], []
     for row in simulate_rows(1, SETS, replicates=6, clusters=3, days=DAYS[:2]):
