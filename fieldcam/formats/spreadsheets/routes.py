@@ -7,7 +7,7 @@ An empty tree repeats the one above, and a two-column table needs no header. `tr
 
 from collections.abc import Sequence, Set
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, zip_longest
 from pathlib import Path
 
 from fieldcam._util.limits import MAX_ROUTE_ROWS
@@ -101,22 +101,30 @@ def _check_unused(
     `labels` and `refs` give the tree of each row.
     """
     treatments = [ref.treatment for ref in refs]
+    used_indices = {index for name, index in table.columns.items() if name in used}
+    body = {row.number for row in table.rows}
+    rows = (row.cells for row in table.sheet.rows if row.number in body)
     unused = []
-    for name, index in table.columns.items():
-        if name in used:
+    for index, texts in enumerate(zip_longest(*rows, fillvalue="")):
+        name = "".join(table.names[index : index + 1])  # A column may lack a heading.
+        is_note = name.replace("_", " ").endswith(NOT_READ) or name in _NOTES
+        if index in used_indices or is_note or not any(texts):
+            continue
+        if name and describes_visit(table, index):
             continue
         of_tree: dict[str, set[str]] = {label: set() for label in labels}
-        for label, row in zip(labels, table.rows, strict=True):
-            of_tree[label] |= {fold_name(row.cells[name])} - {""}
+        for label, text in zip(labels, texts, strict=True):
+            of_tree[label] |= {fold_name(text)} - {""}
         values = [frozenset(of_tree[label]) for label in labels]
-        is_note = name.replace("_", " ").endswith(NOT_READ) or name in _NOTES
-        if is_note or not any(values) or describes_visit(table, index):
-            continue
         part = name_column(table, index)[0].removesuffix(f" of {table.sheet.title}")
-        is_shared = len(set(values)) < len(of_tree) and all(len(k) <= 1 for k in values)
-        if (is_shared or is_group_heading(name)) and not is_function(treatments, values):
-            texts = dict.fromkeys(filter(None, (row.cells[name] for row in table.rows)))
-            examples = ", ".join(map(quote, islice(texts, 3)))
+        if any(len(k) > 1 for k in values):
+            # Field Book calls each cluster a plot.
+            divides = is_group_heading(name) and not name.startswith("plot")
+        else:
+            is_shared = len(set(values)) < len(of_tree)
+            divides = (is_shared or is_group_heading(name)) and not is_function(treatments, values)
+        if divides:
+            examples = ", ".join(map(quote, islice(dict.fromkeys(filter(None, texts)), 3)))
             raise InputError(
                 f"{table.name}: {part} divides the trees ({examples}), but would not be stored.",
                 "Import each variety or block as a route of its own, and make anything else part"

@@ -95,6 +95,21 @@ def test_a_route_is_refused_if_another_column_divides_its_trees(
     assert len(read_route(save(tmp_path, f"{heading} (not read),tree,tag", *lines)).stops) == 4
 
 
+@pytest.mark.parametrize(
+    "lines",
+    [
+        (",tree,tag", "Gala,1,1", "Gala,2,2", "Fuji,3,3"),
+        ("tree,tag", "1,1,Gala", "2,2,Gala", "3,3,Fuji"),
+        ("variety,tree,tag", "Gala,1,1", "Fuji,1,2"),
+    ],
+)
+def test_varieties_are_not_pooled_without_a_heading_or_under_one_tree(
+    tmp_path: Path, lines: tuple[str, ...]
+) -> None:
+    with pytest.raises(InputError, match=r"divides the trees \('Gala', 'Fuji'\)"):
+        read_route(save(tmp_path, *lines))
+
+
 def test_a_route_names_the_other_columns_that_it_does_not_use(tmp_path: Path) -> None:
     route = read_route(save(tmp_path, "variety,tree,tag,height", "Gala,1,1,low", "Gala,1,2,high"))
     assert route.notes == ("Not used: column variety, column height.",)
