@@ -42,7 +42,9 @@ _SEPARATOR_LINE = re.compile(r"\"?sep=(.)\"?[;,\t]*", re.IGNORECASE)
 """Excel's optional first line that declares the separator."""
 _NOT_TEXT = re.compile("[\0\x81\x8d\x8f\x90\x9d]")
 """What binary data, or an encoding other than Windows-1252, is decoded to."""
-_MARKUP = re.compile(r"\s*<(?:[?!]|html|head|body|meta|style|div|table|workbook)", re.IGNORECASE)
+_MARKUP = re.compile(
+    r"\s*(?:<(?:[?!]|html|head|body|meta|style|div|table|workbook)|mime-version:)", re.IGNORECASE
+)
 _ZIP = b"PK\x03\x04"
 _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
 """The signature of Excel 97-2003 files and of encrypted modern ones."""

@@ -167,7 +167,9 @@ def test_a_treatment_without_sizes_is_named(tmp_path: Path) -> None:
     assert "no sizes for NAA" in compare(tmp_path, rows)[1]["problem"]
 
 
-@pytest.mark.parametrize("start", ["<html><table>", '<?xml version="1.0"?>', "\n<TABLE>"])
+@pytest.mark.parametrize(
+    "start", ["<html><table>", '<?xml version="1.0"?>', "\n<TABLE>", "MIME-Version: 1.0"]
+)
 def test_markup_is_refused_with_a_remedy(tmp_path: Path, start: str) -> None:
     with pytest.raises(InputError, match="web page or XML"):
         read_calipers(save(tmp_path, start, "<tr><td>cluster</td></tr>"))
