@@ -4,9 +4,12 @@ A cluster is its tree and its number. Events refer to it by a tag, which an impo
 number is not unique. Two laptops can therefore give one tag to two clusters, or two tags to one.
 `unify_names` gives each cluster one tag, and translates every entry from the names that its author
 knew. The same holds for the label of a tree, and for the number of a fruitlet such as "king".
+
+A tag that a route or a photo puts on a tree hangs in the orchard, so it is never renamed. A table
+that was imported without knowing of that tag gives way to it.
 """
 
-from collections.abc import Collection, Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import count
@@ -227,7 +230,7 @@ class _Translation:
 
 
 def unify_names(
-    active: Sequence[Entry], entries: Iterable[Entry], merges: Sequence[Entry]
+    active: Sequence[Entry], entries: Collection[Entry], merges: Sequence[Entry]
 ) -> tuple[Sequence[Entry], Sequence[Table]]:
     """Give each tree, cluster and fruitlet of a block's tables one name.
 
@@ -241,6 +244,10 @@ def unify_names(
     """
     imports = {entry.id: entry for entry in entries if isinstance(entry.command, TableImported)}
     history = _History(tuple(sorted(imports.values(), key=_get_rank)), tuple(merges))
+    placements = _select_placements(entries) if imports else ()
+    # Most blocks' tables knew of every tag, and their cached names then outlast each new one.
+    if any(history.are_apart(table, other) for table in history.imports for other in placements):
+        history = _History(history.imports, history.merges, placements)
     tables = _unify_tables(history)
     if any(tables[entry.id].event is not _read_table(entry).event for entry in history.imports):
         active = [_translate_entry(entry, history) for entry in active]
@@ -253,13 +260,86 @@ class _History:
 
     imports: tuple[Entry, ...]
     merges: tuple[Entry, ...]
+    placements: tuple[Entry, ...] = ()
+    """As from `_select_placements`."""
+
+    def has_known(self, entry: Entry, other: Entry) -> bool:
+        """Return whether an entry's author knew another. Before a merge, it knew only its block."""
+        is_in_block = other.block == entry.block or all(map(entry.has_seen, self.merges))
+        return is_in_block and entry.has_seen(other)
+
+    def are_apart(self, entry: Entry, other: Entry) -> bool:
+        """Return whether neither entry's author knew the other entry."""
+        return not (self.has_known(entry, other) or self.has_known(other, entry))
 
     def as_seen_by(self, entry: Entry) -> _History:
-        """Return what an entry's author knew. Before a merge, that was only one block's part."""
-        merges = tuple(filter(entry.has_seen, self.merges))
-        imports = filter(entry.has_seen, self.imports)
-        is_apart = merges != self.merges
-        return _History(tuple(k for k in imports if not is_apart or k.block == entry.block), merges)
+        """Return what an entry's author knew."""
+        return _History(
+            tuple(other for other in self.imports if self.has_known(entry, other)),
+            tuple(filter(entry.has_seen, self.merges)),
+            tuple(other for other in self.placements if self.has_known(entry, other)),
+        )
+
+
+def _select_placements(entries: Iterable[Entry]) -> tuple[Entry, ...]:
+    """Return the entries that assign tags, and each device's first photo of a tag, oldest first."""
+    placements: dict[object, Entry] = {}
+    for entry in sorted(entries, key=lambda entry: entry.order):
+        if isinstance(photo := entry.command, events.Captured):
+            placements.setdefault((entry.device, entry.block, photo.tag_expected), entry)
+        elif not isinstance(entry.command, TableImported) and any(_iter_tags(entry)):
+            placements[entry.id] = entry
+    return tuple(placements.values())
+
+
+def _iter_tags(entry: Entry) -> Iterator[tuple[int, str]]:
+    """Yield each tag that an entry assigns or photographs, with its tree's label or else ""."""
+    for event in entry.events:
+        if isinstance(event, events.TagAssigned):
+            yield event.tag_id, event.tree or ""
+        elif isinstance(event, events.Captured) and event.tag_expected is not None:
+            yield event.tag_expected, event.tree or ""
+
+
+def _find_unseen_tags(table: Entry, history: _History) -> dict[int, str]:
+    """Return the tree of each tag that another crew placed without knowing of a table.
+
+    A tag is left out if the table's own crew has placed or photographed it too. Two trees for such
+    a tag are a conflict, which only a person can settle.
+    """
+    tree_of: dict[int, str] = {}
+    own: set[int] = set()
+    for entry in history.placements:
+        is_photo = isinstance(entry.command, events.Captured)
+        tags = dict(_iter_tags(entry))
+        if history.are_apart(table, entry):
+            known = (other for other in history.imports if history.has_known(entry, other))
+            imported = {tag_id for other in known for tag_id in _read_table(other).event.tag_ids}
+            for tag_id in tags.keys() - imported:
+                if not (is_photo and tree_of.get(tag_id)):
+                    tree_of[tag_id] = tags[tag_id]
+        elif history.has_known(table, entry):
+            own.update(tags)
+        elif is_photo:
+            # Once the other crew's tag has arrived, a photo of it is of that crew's cluster.
+            known = (other for other in history.placements if history.has_known(entry, other))
+            own.update(tags.keys() - {k for other in known for k, _ in _iter_tags(other)})
+    return {tag_id: label for tag_id, label in tree_of.items() if label and tag_id not in own}
+
+
+def _find_unseen_trees(table: Entry, history: _History) -> dict[str, TableTree]:
+    """Return the trees of a trial that only another crew's route has, by their labels."""
+    trees = {
+        event.label: TableTree(
+            event.label, event.name or event.label, event.treatment, event.replicate, event.plot
+        )
+        for entry in history.placements
+        if history.are_apart(table, entry)
+        for event in entry.events
+        if isinstance(event, events.TreeTreated)
+    }
+    own = {k for entry in history.as_seen_by(table).placements for _, k in _iter_tags(entry)}
+    return {label: tree for label, tree in trees.items() if label not in own}
 
 
 def _get_rank(entry: Entry) -> tuple[bool, object]:
@@ -287,8 +367,10 @@ def _unify_tables(history: _History) -> Mapping[EntryId, Table]:
         table = _read_table(entry)
         if not format5.is_import(entry):
             seen = history.as_seen_by(entry)
-            if seen.imports != history.imports[:index]:
-                renamed = _rename_table(table.event, _translate(seen, tables), register, shared)
+            if seen.imports != history.imports[:index] or seen.placements != history.placements:
+                register.trees = _find_unseen_trees(entry, history) | register.trees
+                known, unseen = _translate(seen, tables), _find_unseen_tags(entry, history)
+                renamed = _rename_table(table.event, known, register, shared, unseen)
                 table = table if renamed == table.event else Statement(renamed, entry)
         register.add_table(table.event)
         tables[entry.id] = table
@@ -316,27 +398,41 @@ def _translate_entry(entry: Entry, history: _History) -> Entry:
 
 
 def _rename_table(
-    table: TableImported, known: _Translation, register: Register, shared: Container[int]
+    table: TableImported,
+    known: _Translation,
+    register: Register,
+    shared: Container[int],
+    unseen: Mapping[int, str],
 ) -> TableImported:
     """Translate the names that a table's author knew, and look up the others by their labels.
 
-    A `shared` tag stands for several clusters, so it is looked up too.
+    A `shared` tag stands for several clusters, so it is looked up too. `unseen` is as from
+    `_find_unseen_tags`.
     """
     is_new = [tree.label not in known.labels for tree in table.trees]
     new_trees = tuple(tree for tree, new in zip(table.trees, is_new, strict=True) if new)
     named = iter(register.name_trees(replace(table, trees=new_trees), known.labels.values()))
-    own_tags = set(table.tag_ids)
+    avoided = {*table.tag_ids, *unseen}
+
+    def choose_tag(cluster: TableCluster, label: str) -> int:
+        number = cluster.number
+        tag_id = number if unseen.get(number) == label else cluster.tag_id
+        is_elsewhere = label and unseen.get(tag_id, label) != label
+        is_free = register.is_free(tag_id, label, number) and not is_elsewhere
+        return tag_id if is_free else register.make_up_tag(avoided)
 
     def rename_cluster(cluster: TableCluster, label: str) -> TableCluster:
         tag_id = known.tags.get(cluster.tag_id)
         if tag_id is None or tag_id in shared:
             tag_id = register.find_tag(label, cluster.number)
         if tag_id is None:
-            is_free = register.is_free(cluster.tag_id, label, cluster.number)
-            tag_id = cluster.tag_id if is_free else register.make_up_tag(own_tags)
+            tag_id = choose_tag(cluster, label)
         register.add_cluster(tag_id, label, cluster.number)
-        names = dict.fromkeys(row.fruit for sheet in cluster.sheets for row in sheet.rows)
-        numbers = register.number_fruit(tag_id, names)
+        rows = [row for sheet in cluster.sheets for row in sheet.rows]
+        for row in rows:  # The table may have given a known fruitlet another name.
+            if number := known.numbers.get((cluster.tag_id, row.number)):
+                register.fruit[tag_id][number] = row.fruit
+        numbers = register.number_fruit(tag_id, dict.fromkeys(row.fruit for row in rows))
         sheets = (
             replace(sheet, rows=tuple(row.with_number(numbers[row.fruit]) for row in sheet.rows))
             for sheet in cluster.sheets

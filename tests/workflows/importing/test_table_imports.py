@@ -12,11 +12,13 @@ import pytest
 from support.requests import apply, do
 from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.thinning_trials import write_rows
-from support.walks.stored import select
+from support.walks.stored import raw_pair, select
 
 from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import read_groups
-from fieldcam.season.commands.calipers import enter_caliper
+from fieldcam.formats.spreadsheets.routes import read_route
+from fieldcam.season.commands.blocks import import_route
+from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.navigation import go_to
 from fieldcam.season.commands.teamwork import merge_blocks
 from fieldcam.season.commands.visit import OpenVisit
@@ -181,6 +183,112 @@ def test_namesakes_on_two_laptops_add_up(farm: Farm, column: str) -> None:
     assert query(farm.office, counts) == [(8, 32)]
 
 
+def plan_route(laptop: Laptop, tree: str, tags=(1, 2), block="Gala", **more) -> None:
+    rows = [more | {"tree": tree, "tag": tag_id} for tag_id in tags]
+    route = read_route(write_rows(laptop.path.with_name("route.csv"), rows))
+    with laptop.opened() as opened:
+        import_route(opened, opened.ensure_block(events.BlockCreated(block)), route)
+
+
+def type_sizes(laptop: Laptop, sizes: Sizes, block="Gala") -> None:
+    """Type clusters of one numbered fruit, each under the tag that has its number."""
+    with laptop.opened() as opened:
+        key = opened.choose_season(block).block.id
+        for (_, tag_id, fruit, day), size_mm in sorted(sizes.items(), key=lambda k: k[0][3]):
+            visit = OpenVisit(opened, opened.ensure_visit(key, date.fromisoformat(day)))
+            apply(visit, do(go_to, tag_id), True)
+            apply(visit, do(enter_caliper, size_mm, int(fruit)), True)
+            apply(visit, do(go_to, tag_id), True)
+            apply(visit, do(finish_calipers), True)
+
+
+@pytest.mark.parametrize("is_table_later", [False, True])
+def test_a_table_and_another_laptops_route_add_up(farm: Farm, is_table_later: bool) -> None:
+    table, typed = make_sizes(1, "1"), make_sizes(2, "2", fruits="1")
+    for _ in range(20 * is_table_later):  # The logical clocks decide the order.
+        with farm.ann.opened() as opened:
+            opened.append(events.SignedIn())
+    store(farm.ann, "gala.csv", table)
+    typed_by_ann = type_cluster(farm.ann, "1", 1, 11)
+    plan_route(farm.bob, "2")
+    type_sizes(farm.bob, typed)
+    farm.sync()
+    assert read_sizes(farm.office) == table | typed | typed_by_ann
+    with farm.office.opened() as opened:
+        season = opened.choose_season("Gala")
+    assert not season.conflicts
+    assert (season.tree_of[1], season.tree_of[2]) == ("2", "2")  # These tags are printed.
+
+    typed |= typed_by_ann | type_cluster(farm.ann, "1", 2, 12) | type_cluster(farm.bob, "2", 1, 13)
+    store(farm.ann, "gala.csv", table := make_sizes(3, "1"), replaces=True)
+    farm.sync()
+    for computer in farm.office, farm.ann, farm.bob:
+        assert read_sizes(computer) == table | typed
+
+
+def test_a_table_and_another_laptops_route_share_their_clusters(farm: Farm) -> None:
+    table = make_sizes(1, "12", fruits="1", days=DAYS[:1])
+    typed = make_sizes(2, "2", fruits="1", days=DAYS[1:])
+    store(farm.ann, "gala.csv", table)
+    plan_route(farm.bob, "2")
+    type_sizes(farm.bob, typed)
+    farm.sync()
+    assert read_sizes(farm.office) == table | typed
+    assert query(farm.office, "SELECT count(DISTINCT tag) FROM fruitlets") == [(4,)]
+
+
+def test_a_table_and_a_route_keep_their_namesakes_apart(farm: Farm) -> None:
+    store(farm.ann, "gala.csv", make_sizes(1, "1", fruits="1"), treatment="NAA")
+    plan_route(farm.bob, "1", treatment="Control")
+    type_sizes(farm.bob, make_sizes(2, "1", fruits="1"))
+    farm.sync()
+    counts = "SELECT treatment, count(diameter_mm) FROM fruitlets GROUP BY 1 ORDER BY 1"
+    assert query(farm.office, counts) == [("Control", 4), ("NAA", 4)]
+
+
+def test_a_merged_table_and_route_add_up(laptop: Laptop) -> None:
+    table, typed = make_sizes(1, "1"), make_sizes(2, "2", fruits="1")
+    plan_route(laptop, "2", block="West")
+    type_sizes(laptop, typed, "West")
+    store(laptop, "gala.csv", table)
+    with laptop.opened() as opened:
+        merge_blocks(opened, opened.choose_season("West").block, opened.choose_season("Gala").block)
+    assert read_sizes(laptop) == table | typed
+
+
+def photograph(laptop: Laptop, tree: str, tag_id: int) -> None:
+    with laptop.opened() as opened:
+        block = opened.ensure_block(events.BlockCreated("Gala"))
+        visit = opened.ensure_visit(block, date.fromisoformat(TYPED_ON))
+        opened.save(raw_pair(), visit, tag_expected=tag_id, tree=tree)
+
+
+def test_a_table_leaves_a_photographed_tag_to_its_tree(farm: Farm) -> None:
+    store(farm.ann, "gala.csv", table := make_sizes(1, "1"))
+    photograph(farm.bob, "2", 1)
+    farm.sync()
+    assert read_sizes(farm.office) == table
+    with farm.office.opened() as opened:
+        assert opened.choose_season("Gala").get_cluster(1).scans.keys() == {
+            date.fromisoformat(TYPED_ON)
+        }
+
+
+@pytest.mark.parametrize("has_route", [False, True])
+def test_a_tag_that_hangs_on_two_trees_is_a_conflict(farm: Farm, has_route: bool) -> None:
+    if has_route:
+        plan_route(farm.ann, "1", [1])
+    store(farm.ann, "gala.csv", make_sizes(1, "1", [1]))
+    if not has_route:
+        photograph(farm.ann, "1", 1)
+    plan_route(farm.bob, "2", [1])
+    farm.sync()
+    with farm.office.opened() as opened:
+        season = opened.choose_season("Gala")
+    assert [conflict.subject for conflict in season.conflicts] == ["the tree of tag 1"]
+    assert season.tables[0].event.tag_ids == [1]
+
+
 def test_a_named_fruit_is_the_same_in_both_laptops_files(farm: Farm) -> None:
     first = make_sizes(1, days=DAYS[:1])
     second = make_sizes(2, fruits=["side"], days=DAYS[1:])
@@ -298,6 +406,22 @@ def test_renamed_fruit_keep_their_typed_sizes(laptop: Laptop) -> None:
     renamed = {(*key[:2], names[key[2]], key[3]): mm for key, mm in sizes.items()}
     store(laptop, "gala.csv", {k: mm for k, mm in renamed.items() if k[3] != TYPED_ON}, True)
     assert read_sizes(laptop) == renamed
+
+
+@pytest.mark.parametrize("has_route", [False, True])
+def test_renamed_fruit_keep_their_typed_sizes_beside_another_crew(farm: Farm, has_route) -> None:
+    others = {} if has_route else make_sizes(2, "3")
+    if has_route:
+        plan_route(farm.bob, "3")
+    else:
+        store(farm.bob, "other.csv", others)
+    store(farm.ann, "gala.csv", sizes := make_sizes(1))
+    sizes |= type_cluster(farm.ann, "2", 1, 11)
+    names = {"king": "2", "side": "1"}
+    renamed = {(*key[:2], names[key[2]], key[3]): mm for key, mm in sizes.items()}
+    store(farm.ann, "gala.csv", {k: mm for k, mm in renamed.items() if k[3] != TYPED_ON}, True)
+    farm.sync()
+    assert read_sizes(farm.office) == renamed | others
 
 
 def test_options_and_columns_come_and_go_with_their_file(laptop: Laptop) -> None:
