@@ -123,6 +123,12 @@ def _print_status(path: Path, *, as_json: bool) -> None:
         lines[-1] += " (in use)"
     if conflicts:
         lines.append("Run `fieldcam office resolve ID` with the ID of the side that is right.")
+    if any(conflict["subject"].startswith("the tree of tag") for conflict in conflicts):
+        lines.append(
+            "If two crews gave one tag to two clusters, their sizes are mixed, and one crew's may"
+            " hide the other's. `fieldcam block split` separates the crews' work if each created"
+            " the block. Otherwise, give one cluster a new tag, and measure both again."
+        )
     statuses = [_status_to_dict(status) for status in devices]
     emit_either(as_json, {"fingerprint": own, "devices": statuses, "conflicts": conflicts}, lines)
 

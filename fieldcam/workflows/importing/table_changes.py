@@ -25,6 +25,8 @@ class TableImport:
     """Each value of the file's earlier import, or of the app, that the table contradicts."""
     overrides: list[str] = field(default_factory=list)
     """Each value of another file that the table contradicts. The later import counts."""
+    moved_tags: list[int] = field(default_factory=list)
+    """The tags of the app that the table puts on other trees."""
 
 
 def compare_table(
@@ -61,9 +63,13 @@ def compare_table(
                 result.changes.append(f"{place}: {_format_value(row)}, now missing")
     if any(earlier.event.answers not in ((), table.answers) for earlier in replaced):
         result.changes.append("the answers to --blank and --skipped, now different or missing")
+    own_tags = {tag_id for earlier in replaced for tag_id in earlier.event.tag_ids}
     for tree in table.trees:
         result.changes += _compare_tree(tree, before, after)
         for cluster in tree.clusters:
+            was_on, is_on = (season.tree_of.get(cluster.tag_id) for season in (before, after))
+            if was_on and was_on != is_on and cluster.tag_id not in own_tags:
+                result.moved_tags.append(cluster.tag_id)
             for sheet in cluster.sheets:
                 scan = before.get_scan(cluster.tag_id, after.days[sheet.visit])
                 result.beside_photos += sheet.is_check and not scan.is_calipered

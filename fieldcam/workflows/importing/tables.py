@@ -15,6 +15,7 @@ from fieldcam.errors import InputError
 from fieldcam.formats.spreadsheets.calipers import CaliperTable
 from fieldcam.growth.crop import TreeSettings
 from fieldcam.season.commands.blocks import check_season
+from fieldcam.season.commands.route_text import format_labels
 from fieldcam.storage.journal import events
 from fieldcam.storage.journal.labels import Table, identify_tree
 from fieldcam.storage.journal.old_formats import format5
@@ -274,4 +275,11 @@ def _make_change_error(file: str, result: TableImport) -> InputError:
         "Add --replace to use this table in place of its earlier import. If it is a further"
         " table, give the file another name.",
     ]
+    if result.moved_tags:
+        tags = format_labels("tag", result.moved_tags)
+        lines.append(
+            f"The block has {tags} on another tree, and --replace would move them, with their"
+            " sizes. If the table means other clusters, give those numbers that the block does"
+            " not use."
+        )
     return InputError("\n".join(lines))

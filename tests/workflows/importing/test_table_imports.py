@@ -9,6 +9,7 @@ from random import Random
 from unittest.mock import Mock
 
 import pytest
+from support.cli import Capture, run
 from support.requests import apply, do
 from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.thinning_trials import write_rows
@@ -275,7 +276,9 @@ def test_a_table_leaves_a_photographed_tag_to_its_tree(farm: Farm) -> None:
 
 
 @pytest.mark.parametrize("has_route", [False, True])
-def test_a_tag_that_hangs_on_two_trees_is_a_conflict(farm: Farm, has_route: bool) -> None:
+def test_a_tag_that_hangs_on_two_trees_is_a_conflict(
+    farm: Farm, has_route: bool, capsys: Capture
+) -> None:
     if has_route:
         plan_route(farm.ann, "1", [1])
     store(farm.ann, "gala.csv", make_sizes(1, "1", [1]))
@@ -287,6 +290,19 @@ def test_a_tag_that_hangs_on_two_trees_is_a_conflict(farm: Farm, has_route: bool
         season = opened.choose_season("Gala")
     assert [conflict.subject for conflict in season.conflicts] == ["the tree of tag 1"]
     assert season.tables[0].event.tag_ids == [1]
+    assert "two clusters" in run(capsys, "--data", farm.office.path, "office", "status")[1]
+    run(capsys, "--data", farm.office.path, "block", "split", "Gala")
+    with farm.office.opened() as opened:
+        assert sorted(season.tree_of[1] or "" for season in opened.iter_seasons()) == ["1", "2"]
+
+
+def test_a_table_that_would_move_a_tag_names_both_remedies(laptop: Laptop) -> None:
+    plan_route(laptop, "2")
+    type_sizes(laptop, typed := make_sizes(2, "2", fruits="1"))
+    with pytest.raises(InputError, match=r"(?s)--replace.*tags 1, 2 on another tree.*numbers"):
+        store(laptop, "gala.csv", make_sizes(1, "1"))
+    store(laptop, "gala.csv", table := make_sizes(1, "1", (3, 4)))
+    assert read_sizes(laptop) == table | typed
 
 
 def test_a_named_fruit_is_the_same_in_both_laptops_files(farm: Farm) -> None:
