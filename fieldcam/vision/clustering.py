@@ -251,8 +251,7 @@ def merge_split_clusters(
     than `merge_mm` to its centroid.
 
     Louvain splits large clusters of large fruitlets into halves of three or more, which the paper's
-    merging of pairs does not fix. On 170 simulated clusters, this step raises the recall of target
-    fruitlets from 0.88 to 0.95 without adding false positives.
+    merging of pairs does not fix.
     """
     groups = sorted(sorted(c) for c in communities)
     while True:
@@ -274,8 +273,7 @@ def reclaim_fruitlets(
     """Move fruitlets into the community at index `target` while it stays compact.
 
     One fruitlet of a neighboring cluster can pull part of the target into its own community, which
-    is then too wide to merge back. On 2,395 simulated views, this step reduces the missed target
-    fruitlets from 58 to 48 and adds no false ones.
+    is then too wide to merge back.
 
     Returns:
         The communities in their original order. Some may have become empty.
