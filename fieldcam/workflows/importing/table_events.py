@@ -195,11 +195,16 @@ def _choose_tags(
     are_tags = are_unique and len({label for label, _, _ in clusters}) > 1
     imported = Register(table.event for table in (*season.former_tables, *season.tables)).clusters
 
+    # Once a table has made-up tags, its numbers are known not to be the route's tags.
+    is_renumbered = any(tag_id != number for (_, number), tag_id in tags.items())
+
     def is_own_tag(label: str, number: int) -> bool:
         if not are_unique or number in used:
             return False
-        if register.is_free(number, label, number) or number not in imported:
+        if register.is_free(number, label, number):
             return True
+        if number not in imported:
+            return not is_renumbered
         scans = season.get_cluster(number).scans.values()
         is_typed = any(scan.entries and not scan.imported for scan in scans)
         has_photos = any(scan.captures for scan in scans)

@@ -227,6 +227,15 @@ def test_a_table_and_another_laptops_route_add_up(farm: Farm, is_table_later: bo
         assert read_sizes(computer) == table | typed
 
 
+def test_a_table_that_gave_way_to_a_route_can_gain_a_cluster(farm: Farm) -> None:
+    store(farm.ann, "gala.csv", make_sizes(1, "1", [1]))
+    plan_route(farm.bob, "2")
+    type_sizes(farm.bob, typed := make_sizes(2, "2", fruits="1"))
+    farm.sync()
+    store(farm.ann, "gala.csv", table := make_sizes(3, "1"), replaces=True)
+    assert read_sizes(farm.ann) == table | typed
+
+
 def test_a_table_and_another_laptops_route_share_their_clusters(farm: Farm) -> None:
     table = make_sizes(1, "12", fruits="1", days=DAYS[:1])
     typed = make_sizes(2, "2", fruits="1", days=DAYS[1:])
