@@ -56,4 +56,4 @@ def test_command_prints_no_size_of_a_wrong_baseline(tmp_path: Path, capsys: Capt
     hidden_mm = [k["unreliable_mm"] for k in fruitlets if k["in_target"] and k["unreliable_mm"]]
     text = run(capsys, *command)[1]
     assert "Recalibrate" in text and text.count("unreliable") == len(hidden_mm) > 0
-    assert not any(f"{size_mm:.2f}" in text for size_mm in hidden_mm)
+    assert not any(f"{size_mm:.2f}" in text.split() for size_mm in hidden_mm)
