@@ -11,7 +11,7 @@ clusters (Cameron and Miller, 2015).
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import numpy as np
 from scipy.ndimage import gaussian_filter1d, map_coordinates
@@ -25,14 +25,17 @@ from fieldcam.types import (
     Expectation,
     Floats,
     ImageU8,
+    Instance,
     Reason,
     ReasonCode,
+    Region,
     Settings,
     StereoPair,
 )
 from fieldcam.types.accuracy import AccuracyResult, BallSize, Estimate
-from fieldcam.types.results import find_manual_fruitlet
+from fieldcam.types.results import PointPx, find_manual_fruitlet
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.segmentation import Detections, Segmentation
 
 IMAGE_PROBLEMS = {
     ReasonCode.TOO_DARK,
@@ -46,6 +49,7 @@ IMAGE_PROBLEMS = {
 }
 """The verdict reasons that apply to a photo without a cluster."""
 MAX_POINTS = 20
+LARGEST_FRUIT_MM = 25.0
 MAX_SCALE_ERROR = 2.0
 """If some objects are within this factor of the true diameter, the balls are among those."""
 MAX_DEVIATION = 0.15
@@ -56,6 +60,25 @@ MAX_ROUGHNESS, MAX_MISMATCH = 0.02, 0.03
 """The limits on the edge's scatter and on the difference between the images, per radius."""
 MIN_RANGE_SPAN = 0.1
 """The distances must vary by this fraction of their mean to show a trend."""
+
+
+@dataclass(frozen=True, slots=True)
+class BallSegmenter:
+    """A segmenter that sees large balls at the size of the fruit that it was trained on."""
+
+    segmenter: Segmentation
+    diameter_mm: float
+
+    def segment(self, image: ImageU8, region: Region, px_per_mm: float) -> Detections:
+        """Detect balls, as `Segmentation.segment` does fruitlets."""
+        return self.segmenter.segment(image, region, self._shrink(px_per_mm))
+
+    def outline_at(self, image: ImageU8, point_px: PointPx, px_per_mm: float) -> Instance | None:
+        """Outline the ball at a point, or return None if there is none."""
+        return self.segmenter.outline_at(image, point_px, self._shrink(px_per_mm))
+
+    def _shrink(self, px_per_mm: float) -> float:
+        return px_per_mm * max(self.diameter_mm / LARGEST_FRUIT_MM, 1.0)
 
 
 def measure_balls(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -80,7 +81,8 @@ def check_accuracy(
         for problem in found.problems:
             narrate(problem.text)
         photos = iter(found.pairs)
-    result = compute_accuracy(_measure_photos(photos, calibration, is_raw, data), diameter_mm)
+    sizes = _measure_photos(photos, diameter_mm, calibration, is_raw, data)
+    result = compute_accuracy(sizes, diameter_mm)
     plot = plot if result.balls else None
     if data_path is not None and current is not None and _is_same_file(calibration, current):
         if result.balls:
@@ -124,16 +126,22 @@ def _take_photos(data: Path, name: str) -> Iterator[PairPaths]:
 
 
 def _measure_photos(
-    photos: Iterator[PairPaths], calibration: Path, is_raw: bool | None, data: Path | None
+    photos: Iterator[PairPaths],
+    diameter_mm: float,
+    calibration: Path,
+    is_raw: bool | None,
+    data: Path | None,
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
     from fieldcam.formats.damage import find_damaged_sides
     from fieldcam.formats.images import read_views
-    from fieldcam.vision.accuracy import measure_balls
+    from fieldcam.vision.accuracy import BallSegmenter, measure_balls
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
     from fieldcam.vision.provider_selection import load_pipeline
 
     pipeline = load_pipeline(load_verified_models(data))
+    segmenter = BallSegmenter(pipeline.stages.segmenter, diameter_mm)
+    pipeline.stages = replace(pipeline.stages, segmenter=segmenter)
     camera = None
     sizes: list[BallSize] = []
     for photo in photos:
