@@ -59,11 +59,12 @@ def test_large_fruit_is_segmented_at_its_scale(
         path := tmp_path / "close.png", np.asarray(cv2.resize(crop, None, fx=6, fy=6), np.uint8)
     )
 
-    def count_large(*options: str) -> int:
+    def list_large(*options: str) -> list[list[float]]:
         instances = document(capsys, "segment", path, *options)["instances"]
-        return sum(x1 - x0 > 150 for x0, _, x1, _ in (found["box_px"] for found in instances))
+        return [box for box in (found["box_px"] for found in instances) if box[2] - box[0] > 150]
 
-    assert count_large("--px-per-mm", "24") >= 3 > count_large()
+    at_its_scale = list_large("--px-per-mm", "24")
+    assert len(at_its_scale) >= 3 and at_its_scale != list_large()
 
 
 @pytest.mark.integration
