@@ -48,16 +48,21 @@ def _complete_trees(entries: Iterable[Entry]) -> Iterator[Entry]:
         is_table = isinstance(entry.command, events.TableImported) and not format5.is_import(entry)
         stated = list(entry.events)
         for index, tree in enumerate(entry.events):
-            if isinstance(tree, events.TreeTreated):
-                if is_table and (earlier := known.get(tree.label)):
-                    stated[index] = tree = replace(
-                        tree,
-                        treatment=tree.treatment or earlier.treatment,
-                        replicate=tree.replicate or earlier.replicate,
-                        plot=tree.plot or earlier.plot,
-                    )
-                known[tree.label] = tree
+            if not isinstance(tree, events.TreeTreated):
+                continue
+            if is_table and tree.label in known:
+                tree = _complete_tree(tree, known[tree.label])
+            stated[index] = known[tree.label] = tree
         yield entry if tuple(stated) == entry.events else replace(entry, events=tuple(stated))
+
+
+def _complete_tree(tree: events.TreeTreated, earlier: events.TreeTreated) -> events.TreeTreated:
+    return replace(
+        tree,
+        treatment=tree.treatment or earlier.treatment,
+        replicate=tree.replicate or earlier.replicate,
+        plot=tree.plot or earlier.plot,
+    )
 
 
 @lru_cache(maxsize=64)
@@ -67,7 +72,8 @@ def _expand_table(table: Table, has_rows: bool) -> list[Entry]:
     setup: list[events.Event] = [head]
     setup += (events.SettingChanged(head.block, *setting) for setting in head.settings.items())
     sheets = []
-    for tree in head.trees if has_rows else ():
+    trees = head.trees if has_rows else ()
+    for tree in trees:
         setup += _iter_labels(head.block, tree, tree.clusters)
         setup += (events.SettingChanged(head.block, *k, tree.label) for k in tree.settings.items())
         source = replace(head, trees=(), is_numbered=tree.is_numbered)
