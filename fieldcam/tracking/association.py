@@ -54,7 +54,7 @@ SURVIVAL_BETA = 3.0, 1.0
 SAME_CLUSTER_LOG_ODDS = 8.0
 """The prior log odds that two visits show one cluster."""
 MAX_NEIGHBORS_LOG_ODDS = 4.0
-"""The most that recognized neighbors add to those. Rendered ones change less than real ones."""
+"""The limit on the neighbors' evidence, because real neighbors change more than rendered ones."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

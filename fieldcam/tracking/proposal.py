@@ -57,7 +57,8 @@ class Proposal:
     def start_track(self, number: int | None) -> Track:
         """Add a new fruitlet with a number or, if that is None or taken, the lowest unused one.
 
-        The numbers of an edited list are not given out again, because they may be on the fruit.
+        The numbers of an edited or revised list are not given out again, because they may be
+        written on the fruit.
         """
         if number is None or self.get_track(number) is not None:
             lists = (scan.stored for scan in (*self.earlier, self.scan))

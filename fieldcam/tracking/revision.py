@@ -17,11 +17,11 @@ from fieldcam.tracking.tracks import F64, ScanInput, locate_refs
 from fieldcam.types.stored_lists import StoredList, StoredRow
 
 SECOND_VISIT_WEIGHT = 0.5
-"""What the second visit's evidence counts. The same tag and neighbors mislead both visits."""
+"""The weight of the second visit's evidence. The same tag and neighbors can mislead both visits."""
 MAX_LOG_ODDS = 3.0
-"""The limit of that evidence about one fruit. Members come together, so it adds up over them."""
+"""The limit on that evidence per fruitlet, because it is summed over a cluster's fruitlets."""
 MIN_SUPPORT = 2.0
-"""A landmark with less may be off the list because it looks like no fruit, wherever it hangs."""
+"""With less `Landmark.support`, a low membership may only mean that it was hard to see."""
 
 
 def revise_members(first: ScanInput, second: ScanInput) -> StoredList | None:

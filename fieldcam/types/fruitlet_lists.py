@@ -227,7 +227,7 @@ class FruitletList:
     compared_with: date | None = None
     """The last earlier day whose list counts and has photographed fruit."""
     revised_on: date | None = None
-    """The day of a later visit by which the tracker has chosen its members again."""
+    """The day of the later visit that led the tracker to revise its members, if any."""
     next_number: int = 1
     """A number that none of the cluster's fruitlets has had on any visit."""
     counted: int | None = None

@@ -261,7 +261,10 @@ class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
     """The usable views on which a person last edited it. An untouched list has none."""
     rows: tuple[StoredRow, ...] = ()
     removed: tuple[StoredRow, ...] = ()
-    """The rows that a person took off the list. One with a link keeps that fruitlet not seen."""
+    """The rows that a person or a revision took off the list.
+
+    A row with a link keeps that fruitlet "not seen". A revision's rows have only their numbers.
+    """
     unlisted: Pixels = ()
     """All other detections that the person could see, by which new fruit is recognized."""
     confirmation: Confirmation | None = None
@@ -281,7 +284,7 @@ class StoredList(msgspec.Struct, frozen=True, omit_defaults=True):
     review: Review = Review()
     guidance: Guidance | None = None
     revision: Revision | None = None
-    """The earlier list that this one continues, if that is not the one which its own day stored."""
+    """The corrected list of the first visit, if this visit led the tracker to revise it."""
 
     @property
     def members(self) -> list[StoredRow]:
