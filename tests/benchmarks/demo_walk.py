@@ -32,6 +32,8 @@ from fieldcam.workflows.walk import messages
 from fieldcam.workflows.walk.live_walk import LiveWalk
 
 PAIR = Figure("analysis of one pair", goal=0.35)
+AGAINST_SGBM = Figure("analysis of one pair, against SGBM", "times", goal=0.4)
+FRAME = ROOT / "fieldcam/vision/sample_pair.jpg"
 MEMORY_GROWTH = Figure("growth of memory from 200 to 1,000 views", "MB", limit=50)
 MEMORY = Figure("memory of all processes up to 500 views", "MB", goal=1200)
 PATIENCE_S = 600.0
@@ -74,8 +76,11 @@ class CpuMeter:
 
 def time_pair(checkout: Checkout) -> Run:
     """Time `fieldcam.size` on a frame of the recording."""
-    frame = ROOT / "fieldcam/vision/sample_pair.jpg"
-    return {PAIR: float(checkout.run_workload("time_pair", frame))}
+    return {PAIR: float(checkout.run_workload("time_pair", FRAME))}
+
+
+def time_against_sgbm() -> Run:
+    return {AGAINST_SGBM: float(CURRENT.run_workload("time_against_sgbm", FRAME))}
 
 
 class EndlessRow(RecordedCamera):

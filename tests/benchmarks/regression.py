@@ -27,7 +27,8 @@ def measure_part(
 ) -> Iterable[Outcome]:
     """Measure the figures of one of the `PARTS`."""
     if part == "pair":
-        return measure_by_turns(demo_walk.time_pair, base, run_count)
+        against_sgbm = compare_runs([demo_walk.time_against_sgbm() for _ in range(run_count)])
+        return [*measure_by_turns(demo_walk.time_pair, base, run_count), *against_sgbm]
     if part == "walk":
         return camera_walk.compare_with(base, run_count, drivers)
     if part == "season":

@@ -22,6 +22,7 @@ from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import DataKind
 from fieldcam.ui.demo.block import CALIBRATION
+from fieldcam.vision.stereo import SgbmMatcher
 from fieldcam.workflows.walk import messages
 
 
@@ -50,6 +51,17 @@ def time_pair(frame: Path) -> None:
     sys.stdout.write(f"{median(times_s[1:])}\n")
 
 
+def time_against_sgbm(frame: Path) -> None:
+    """Print the median ratio of a frame's time to SGBM's, with 128 disparities on all of it."""
+    left, right = np.hsplit(np.asarray(Image.open(frame)), 2)
+    sgbm = SgbmMatcher(search_px=64)
+    ratios = []
+    for _ in range(8):
+        size_s = timeit(lambda: fieldcam.size(left, right, CALIBRATION), number=1)
+        ratios.append(size_s / timeit(lambda: sgbm.match(left, right), number=1))
+    sys.stdout.write(f"{median(ratios[1:])}\n")
+
+
 def build_tables(data: Path) -> None:
     """Write the latest block's tables, which are valid only for the code that wrote them."""
     with open_store(data, DataKind.FIELD) as store:
@@ -64,7 +76,8 @@ def time_forecast(data: Path) -> None:
 
 
 WORKLOADS: dict[str, Callable[[Path], None]] = {
-    workload.__name__: workload for workload in (time_pair, build_tables, time_forecast)
+    workload.__name__: workload
+    for workload in (time_pair, time_against_sgbm, build_tables, time_forecast)
 }
 
 if __name__ == "__main__":

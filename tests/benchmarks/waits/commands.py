@@ -23,6 +23,7 @@ BLOCK_LIST = "block list"
 FIRST_SYNC = "sync stick"
 REPEATED_SYNC = "sync ./stick"
 INGEST = "--data office office ingest stick"
+SYNC_BACK = "sync stick --trust-office {office}"
 ON_A_FOLDER = (
     "forecast",
     "forecast --all",
@@ -40,22 +41,27 @@ ON_A_FOLDER = (
     INGEST,
     "--data office office status",
     "--data office office datasette",
-    "--data office office retire {laptop}",
     "backup backup",
     "recover --yes",
     "reprocess --back --block {block}",
     "forecast {table} --bloom-clusters 70 --target 100",
+    "--data office block rename {block} Renamed",
+    "--data office sync stick",
+    SYNC_BACK,
+    "--data office office retire {laptop}",
 )
 """In order, since later ones use what the earlier ones leave. The first ingest meets the laptop."""
 ON_A_FIELD_FOLDER = (
     "import {table} --block Table",
+    "import ./{table} --block Table",
+    "import {table} --block Table --replace --target 100",
     "route import route.csv --block New",
     "block rename New Newer",
     "block merge Newer Table",
     "block split Table",
     "block undo",
 )
-"""A simulated folder refuses the first two of these, and the others need their blocks."""
+"""A simulated folder refuses the imports, and the others need their blocks."""
 ON_SAMPLES = (
     "--help",
     "completion bash",
@@ -73,6 +79,8 @@ ON_SAMPLES = (
     "size left.png right.png --calibration camera.yml",
     "check-accuracy visits/2026-05-21 --diameter-mm 8 --calibration camera.yml",
     "scan {video} --calibration camera.yml",
+    "--data videos import {video} --calibration camera.yml --block North",
+    "--data pairs import photos --block North",
     "--data season evaluate --block {block} --calipers tagged.csv",
     "--data season export coco coco",
     "--data season export ply ply",
@@ -123,17 +131,22 @@ class Desk:
         return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1000), text
 
     def measure(self, lines: tuple[str, ...], **values: object) -> dict[str, Cost]:
-        """Run some lines in order, with `values` and the laptop's fingerprint filled in."""
-        if any("{laptop}" in line for line in lines):
-            _, status = self.run("sync --status")
-            # The last fingerprint is the one from before the copy, which signed the photos.
-            values["laptop"] = re.findall(r"(?:[0-9a-f]{4}-){5}[0-9a-f]{4}", status)[-1]
-        quoted = {name: shlex.quote(str(value)) for name, value in values.items()}
+        """Run some lines in order, with `values` and the fingerprints filled in."""
         costs = {}
         for line in lines:
+            for name, data in ("laptop", "data"), ("office", "office"):
+                if f"{{{name}}}" in line and name not in values:
+                    values[name] = self._read_fingerprint(data)
+            quoted = {name: shlex.quote(str(value)) for name, value in values.items()}
             costs[line], text = self.run(line.format_map(quoted))
             assert line != INGEST or "Received 0 records" not in text, text
+            assert line != SYNC_BACK or "from the office" in text, text
         return costs
+
+    def _read_fingerprint(self, data: str) -> str:
+        """Return a folder's last one. For a copy, that is the one which signed the photos."""
+        _, status = self.run(f"--data {data} sync --status")
+        return re.findall(r"(?:[0-9a-f]{4}-){5}[0-9a-f]{4}", status)[-1]
 
 
 def open_desk(checkout: Checkout, data: Path, folder: Path) -> Desk:
@@ -172,6 +185,14 @@ def write_own_sizes(data: Path, path: Path) -> None:
         sql = "SELECT date, tag, number, diameter_mm FROM fruitlets WHERE diameter_mm"
         rows = [",".join(map(str, row)) for row in database.execute(sql)]
     path.write_text("\n".join(["date,tag,fruit,diameter_mm", *rows]))
+
+
+def link_photos(samples: Path) -> None:
+    """Link the sample pairs into the folder `photos`, under the names that `import` reads."""
+    for path in samples.glob("visits/*/*.png"):
+        (day := samples / "photos" / path.parent.name).mkdir(parents=True, exist_ok=True)
+        os.link(path, day / path.name.replace("_", "_1_"))
+    os.link(samples / "camera.yml", samples / "photos/calibration.yml")
 
 
 def write_route(path: Path, cluster_count: int) -> None:

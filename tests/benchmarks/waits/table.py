@@ -84,6 +84,7 @@ def measure_samples(folder: Path) -> dict[str, float]:
     command = sys.executable, "-P", ROOT / "examples/make_sample_data.py"
     subprocess.run(command, cwd=samples, env=CURRENT.environment, check=True, capture_output=True)
     commands.write_own_sizes(samples / "season", samples / "tagged.csv")
+    commands.link_photos(samples)
     costs = Desk(CURRENT, samples).measure(
         commands.ON_SAMPLES, video=VISITS[0].video, block=BLOCK_NAMES["demo"]
     )
