@@ -14,9 +14,9 @@ from fieldcam.types.stored_lists import (
     StoredRow,
 )
 from fieldcam.types.warps import PixelWarp
-from support.factories.results import encoded, made_fruitlet
+from support.factories.results import encoded, made_fruitlet, to_pixel
 from support.walks.live import make_walk_result
-from support.walks.stored import FIRST_DAY, StoredWalk
+from support.walks.stored import FIRST_DAY, StoredWalk, make_target
 
 HOSTILE = "'; DROP TABLE journal; --\0\t\\N \N{GREEN APPLE}"
 
@@ -25,7 +25,8 @@ def build_later_list(earlier: EntryId, view: EntryId) -> StoredList:
     """Return a second visit's list, with the statements that only such a list can hold."""
 
     def link(number: int) -> Link:
-        return Link(number, ((earlier, (70 + 30 * number, 100)),), 1.0, Author.PERSON)
+        pixel = to_pixel(make_target(number)[-1].center_px)
+        return Link(number, ((earlier, pixel),), 1.0, Author.PERSON)
 
     return StoredList(
         views=(view,),
@@ -35,7 +36,7 @@ def build_later_list(earlier: EntryId, view: EntryId) -> StoredList:
             StoredRow(3, link=link(3), made_by=Author.PERSON),
             StoredRow(4, link=link(4), made_by=Author.PERSON, presence=Presence.FALLEN),
         ),
-        unlisted=((view, (160, 100)), (view, (190, 100))),
+        unlisted=((view, (160, 100)), (view, (100, 74))),
         confirmation=Confirmation.COMPLETE,
         counted=3,
         same_cluster=((earlier, (100, 100)), (view, (100, 100))),
@@ -79,7 +80,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.DateConfirmed(first, 11),
         e.VisitNoted(first, "Windy."),
         e.Skipped(first, 21),
-        e.Missing(later, 11, number=1, earlier=((one, (220, 100)),), answer=Answer.FALLEN),
+        e.Missing(later, 11, number=1, earlier=((one, (130, 74)),), answer=Answer.FALLEN),
         e.Counted(first, 11, 5),
         e.Calipered(later, 12, number=1, diameter_mm=14.0),
         e.CalipersFinished(later, 12),

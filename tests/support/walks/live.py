@@ -41,7 +41,14 @@ from fieldcam.workflows.walk.messages import Changed, Message, Saved
 from support.factories.cues import make_preview, seen
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
 from support.requests import SHOOT, Request
-from support.walks.stored import NEAR_TAG, NEIGHBOR_PX, StoredWalk, raw_pair, small_store
+from support.walks.stored import (
+    NEAR_TAG,
+    NEIGHBOR_PX,
+    StoredWalk,
+    make_target,
+    raw_pair,
+    small_store,
+)
 
 PATIENCE_S = 60.0
 
@@ -269,7 +276,7 @@ def make_walk_result(
     code: ReasonCode | None = None,
 ) -> AnalysisResult:
     """Make a result with a target cluster and a neighboring cluster of three."""
-    target = [made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n) for n in range(fruitlets)]
+    target = make_target(fruitlets)
     others = [
         made_fruitlet(fruitlets + n, NEIGHBOR_PX, None, in_target=False, cluster=1)
         for n in range(3)

@@ -32,6 +32,7 @@ from fieldcam.storage.store.store import Store, StoreReader, open_store
 from fieldcam.storage.store.tables import TABLES, build_capture_row
 from fieldcam.types import (
     DataKind,
+    Detection,
     EntryId,
     Exposure,
     PixelFormat,
@@ -47,10 +48,16 @@ NEAR_TAG = replace(
     TAG,
     center_px=(150.0, 160.0),
     corners_px=((130.0, 180.0), (170.0, 180.0), (170.0, 140.0), (130.0, 140.0)),
-    translation_mm=(-104.0, -76.0, 440.0),
+    translation_mm=(-98.0, -46.0, 440.0),
 )
 NEIGHBOR_PX = (560.0, 100.0)
 """The tag hangs under the target and far from the other cluster, so a scan chooses the target."""
+
+
+def make_target(count: int) -> list[Detection]:
+    """Make the fruitlets of the cluster above `NEAR_TAG`, in rows of three."""
+    places_px = ((100.0 + 30 * (n % 3), 100.0 - 26 * (n // 3)) for n in range(count))
+    return [made_fruitlet(n, at_px, 9.0 + n) for n, at_px in enumerate(places_px)]
 
 
 class SteppingClock:
@@ -113,9 +120,7 @@ class StoredWalk:
         self, capture: EntryId, tag_read: int, fruitlets: int = 5, other_mm: float | None = None
     ) -> Analyzed:
         """Store a result with a target of `fruitlets` fruitlets and another cluster of three."""
-        target = [
-            made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n, cluster=0) for n in range(fruitlets)
-        ]
+        target = make_target(fruitlets)
         others = [
             made_fruitlet(fruitlets + n, NEIGHBOR_PX, other_mm, in_target=False, cluster=1)
             for n in range(3)
