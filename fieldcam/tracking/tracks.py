@@ -107,8 +107,9 @@ def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN)
     mean_mm = float(weights @ sizes)
 
     # Unless most sizes are inliers, the outliers may be the right ones, so they add to the error.
-    has_majority = 2 * is_inlier.sum() > len(sizes)
-    is_counted = is_inlier if has_majority else np.ones_like(is_inlier)
+    # A larger one is doubted only by a clear majority, because occlusion makes sizes too small.
+    lead = 2 * is_inlier.sum() - len(sizes)
+    is_counted = is_inlier | (lead <= np.where(sizes > mean_mm, 1, 0))
     residuals = (sizes - mean_mm) / sds
     reduced_chi_square = (residuals[is_counted] ** 2).sum() / (is_counted.sum() - 1)
     independent_mm2 = max(1 - VIEW_CORRELATION, reduced_chi_square) / precisions.sum()

@@ -88,6 +88,12 @@ def combine(*sizes: tuple[float | None, float | None]) -> Sighting:
     return combine_views(Sphere(0, np.zeros(3), *each) for each in sizes)
 
 
+def test_two_small_sizes_leave_room_for_a_larger_one_but_three_do_not() -> None:
+    two = combine((8.4, 0.5), (8.0, 0.46), (10.4, 0.43))
+    three = combine((8.4, 0.5), (8.0, 0.46), (8.2, 0.5), (10.4, 0.43))
+    assert two.diameter_mm + 2 * two.sd_mm > 10.4 > three.diameter_mm + 4 * three.sd_mm
+
+
 @pytest.mark.parametrize(
     ("sizes", "mean_mm"),
     [
