@@ -13,7 +13,7 @@ from export.common import TEACHER
 from fieldcam._util.command_line import Count, PositiveCount, PositiveNumber, Switch, parse_with
 
 Stage = Literal[
-    "render", "label", "outline", "detector", "masks", "stereo", "spurs",
+    "render", "label", "outline", "detector", "masks", "stereo", "spurs", "members",
     "calibrate", "quantize", "evaluate", "bundle",
 ]  # fmt: skip
 """The methods of `Training`, in the order in which they run."""

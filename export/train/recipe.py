@@ -114,6 +114,13 @@ class Spurs(Table, frozen=True):
     schedule: Schedule
 
 
+class Members(Table, frozen=True):
+    """How the member network is trained."""
+
+    scenes: Count
+    schedule: Schedule
+
+
 class Recipe(Table, frozen=True):
     """Everything that decides the bundled networks, apart from the code and the data sets."""
 
@@ -123,6 +130,7 @@ class Recipe(Table, frozen=True):
     masks: Masks
     stereo: Stereo
     spurs: Spurs
+    members: Members
     calibration_pairs: Count
     """The number of rendered pairs in each light on which the sizes are calibrated."""
 

@@ -44,6 +44,7 @@ from export.train.detector import train_detector
 from export.train.labeling import complete_labels
 from export.train.loop import choose_device, compute_fingerprint
 from export.train.masks import train_masks
+from export.train.members import train_members
 from export.train.recipe import Recipe
 from export.train.segmentation import load_start
 from export.train.spurs import train_spurs
@@ -194,6 +195,10 @@ class Training:
         """Render the spur network's scenes, train it, and convert it."""
         train_spurs(self.recipe.spurs, self.work / "spurs", self._checkpoints, self._made / FINAL)
 
+    def members(self) -> None:
+        """Train the member network on simulated geometry."""
+        train_members(self.recipe.members, self._checkpoints, self._made / FINAL)
+
     def calibrate(self) -> None:
         """Convert Mask R-CNN, and fit the edge bias and the stated sd of a new mask branch.
 
@@ -232,7 +237,7 @@ class Training:
             if not (folder / MANIFEST_NAME).exists():
                 continue
             target = BUNDLED_FOLDER / folder.relative_to(made)
-            for path in folder.glob("*.onnx"):
+            for path in (*folder.glob("*.onnx"), *folder.glob("*.npz")):
                 shutil.copy(path, target)
             old, new = (json.loads((at / MANIFEST_NAME).read_bytes()) for at in (target, folder))
             write_durably(target / MANIFEST_NAME, encode_json(old | new))

@@ -9,13 +9,13 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
-from statistics import median
 
 import numpy as np
 
-from fieldcam.tracking.alignment import MANUAL_LOG_ODDS, Pose, average_rotations
+from fieldcam.tracking.alignment import Pose, average_rotations
 from fieldcam.tracking.appearance import Embeddings
-from fieldcam.tracking.membership import TargetPrior, estimate_membership
+from fieldcam.tracking.member_features import VisitGeometry, describe_hints
+from fieldcam.tracking.membership import estimate_membership
 from fieldcam.tracking.spurs import Stalk, combine_stalks, observe_stalk
 from fieldcam.tracking.tracks import (
     F64,
@@ -39,19 +39,14 @@ SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.3, 1.5), (0.9, 2.8), (1.0, 20.0)
 """The position errors of a detection across and along its line of sight."""
 FAINT_SUPPORT = 0.2
 """The weight of a detection that is too faint or lacks the depth to join a cluster in its view."""
-FALSE_POSITIVE_LOG_ODDS, LOG_ODDS_PER_SUPPORT = 5.0, 11.0
-"""The prior log odds of a false positive, and their decrease for each clear detection.
-
-One clear detection is then outweighed by three views that had an open line to the landmark and
-found nothing. On rendered loops, that separated nearly all false positives from well-hidden
-fruitlets.
-"""
 SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
 MAX_DEPTH_GAP_SD = 3.0
 MIN_CANDIDATE_PROBABILITY = 0.1
 """After the operator has added a fruit, a listed one stays if it is this likely to be with it."""
+MIN_CLUSTER_PROBABILITY = 0.2
+"""If no landmark is this likely to be a member, the views show none."""
 _combine_views_cached = lru_cache(maxsize=256)(combine_views)
 """Fusion takes landmarks apart and puts them together again, mostly as they were."""
 
@@ -247,32 +242,9 @@ class Reconstruction:
         _, members = self._estimate_membership({*known_members, *self.stated})
         return members
 
-    def weigh_members(self, log_odds: F64) -> tuple[dict[Landmark, float], list[Landmark]]:
-        """Return `membership` and `target`, given another visit's (N,) evidence for each."""
-        return self._estimate_membership(self.stated, log_odds)
-
-    @cached_property
-    def _false_positive_log_odds(self) -> F64:
-        """The (N,) log odds that each landmark is a false positive, such as a round leaf.
-
-        Each detection lowers them. Each view that had a clear line to the landmark, but detected
-        nothing there, raises them.
-        """
-        log_odds = []
-        for landmark in self.landmarks:
-            showing = {observation.view for observation in landmark.observations}
-            other_poses = {view: pose for view, pose in self.poses.items() if view not in showing}
-            size_mm = landmark.diameter_mm
-            # The clearance exceeds the radius, so that the object does not occlude itself.
-            (miss_probability,) = estimate_miss_probability(
-                other_poses, landmark.center_mm[None], size_mm, 0.75 * size_mm
-            )
-            log_odds.append(
-                FALSE_POSITIVE_LOG_ODDS
-                - LOG_ODDS_PER_SUPPORT * landmark.support
-                - math.log(miss_probability)
-            )
-        return np.array(log_odds)
+    def weigh_members(self, other_visit: F64) -> tuple[dict[Landmark, float], list[Landmark]]:
+        """Return `membership` and `target`, given the result of `describe_other_visit`."""
+        return self._estimate_membership(self.stated, other_visit)
 
     @cached_property
     def _membership_estimate(self) -> tuple[dict[Landmark, float], list[Landmark]]:
@@ -280,43 +252,69 @@ class Reconstruction:
         return self._estimate_membership(self.stated)
 
     def _estimate_membership(
-        self, known_members: Collection[Landmark], log_odds: F64 | float = 0.0
+        self, known_members: Collection[Landmark], other_visit: F64 | None = None
     ) -> tuple[dict[Landmark, float], list[Landmark]]:
         """Return each landmark's probability of belonging to the cluster, and the members."""
         landmarks = self.landmarks
         if self.has_only_stated or not landmarks:
             members = [landmark for landmark in landmarks if landmark in self.stated]
             return {landmark: float(landmark in members) for landmark in landmarks}, members
-        is_known_member = [landmark in known_members for landmark in landmarks]
-        estimates, is_chosen = estimate_membership(
-            centers_mm=np.array([landmark.center_mm for landmark in landmarks]),
-            stalks=list(self.stalks.values()),
-            diameter_mm=median(landmark.diameter_mm for landmark in landmarks),
-            prior=self._build_target_prior(),
-            log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, log_odds),
-            false_positive_log_odds=self._false_positive_log_odds,
-        )
+        is_known = np.array([landmark in known_members for landmark in landmarks])
+        estimates = estimate_membership(*self._features, describe_hints(is_known, other_visit))
+        # If two clusters are equally likely, the list must still be one of them. The members are
+        # therefore those that go with the known ones, or else with the likeliest one.
+        given_known = estimates
+        if not is_known.any() and estimates.max() >= MIN_CLUSTER_PROBABILITY:
+            is_known[estimates.argmax()] = True
+            hints = describe_hints(is_known, other_visit)
+            given_known = estimate_membership(*self._features, hints)
+            # Each is a member at least whenever it is one together with the likeliest.
+            estimates = np.maximum(estimates, estimates.max() * given_known)
         probabilities = dict(zip(landmarks, estimates.tolist(), strict=True))
         members = []
-        for landmark, is_member in zip(landmarks, is_chosen, strict=True):
+        for landmark, is_member in zip(landmarks, is_known | (given_known > 0.5), strict=True):
             # A fruit that the operator pointed at is a member, but says nothing about the others.
             if landmark.is_manual or landmark in self.stated:
                 probabilities[landmark] = 1.0
-            if is_member or landmark.is_manual or landmark in known_members:
+            if is_member or landmark.is_manual:
                 members.append(landmark)
         return probabilities, members
 
-    def _build_target_prior(self) -> TargetPrior:
-        """Collect the tag's center and each camera's position and viewing ray."""
-        cameras_mm = []
+    @cached_property
+    def _features(self) -> tuple[F64, F64]:
+        """What the member network reads about the landmarks."""
+        support = np.zeros((len(self.landmarks), len(self.poses)))
+        for row, landmark in enumerate(self.landmarks):
+            by_view = {seen.view: seen.support for seen in landmark.observations}
+            support[row] = [by_view.get(view, 0.0) for view in self.poses]
         viewing_rays = []
         for view, pose in self.poses.items():
             camera = view.result.calibration
             ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
-            cameras_mm.append(pose.invert(np.zeros(3)))
             viewing_rays.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
-        tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
-        return TargetPrior(tag_mm, np.array(cameras_mm), np.array(viewing_rays))
+        return VisitGeometry(
+            centers_mm=np.array([landmark.center_mm for landmark in self.landmarks]),
+            covariances_mm2=np.array([landmark.covariance_mm2 for landmark in self.landmarks]),
+            stalks_mm=np.array([stalk.offset_mm for stalk in self.stalks.values()]),
+            stalk_precisions=np.array([stalk.precision for stalk in self.stalks.values()]),
+            diameters_mm=list_sizes_mm([landmark.sighting for landmark in self.landmarks])[0],
+            support=support,
+            miss_probabilities=np.array(list(map(self._estimate_miss, self.landmarks))),
+            tag_mm=None if self.tag is None else np.array(self.tag.translation_mm),
+            cameras_mm=np.array([pose.invert(np.zeros(3)) for pose in self.poses.values()]),
+            viewing_rays=np.array(viewing_rays),
+        ).describe()
+
+    def _estimate_miss(self, landmark: Landmark) -> float:
+        """Return the probability that the views which lack a landmark would miss a fruit there."""
+        showing = {observation.view for observation in landmark.observations}
+        others = {view: pose for view, pose in self.poses.items() if view not in showing}
+        size_mm = landmark.diameter_mm
+        # The clearance exceeds the radius, so that the object does not occlude itself.
+        (probability,) = estimate_miss_probability(
+            others, landmark.center_mm[None], size_mm, 0.75 * size_mm
+        )
+        return float(probability)
 
 
 def make_landmark(

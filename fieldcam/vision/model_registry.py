@@ -21,6 +21,7 @@ from fieldcam._util.atomic import write_durably
 from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
 from fieldcam._util.paths import find_bundled_folder, is_present
 from fieldcam.errors import InputError, ModelError
+from fieldcam.tracking.membership import MEMBERS_PATH
 from fieldcam.types.results import Uncertainty
 
 MANIFEST_NAME = "manifest.json"
@@ -185,10 +186,11 @@ def verify_model(model: ModelFile) -> None:
             f"{BACKBONE_PATH} is not the backbone that {model.path.name} was trained with.",
             "Reinstall fieldcam. If this is a custom network, train it again.",
         )
-    if model.role is NetworkRole.SEGMENTATION:  # The spur network completes every detector.
-        entry = _read_manifest(BUNDLED_FOLDER).get(SPURS_PATH.stem, {})
-        if hash_file(SPURS_PATH) != entry.get("sha256"):
-            raise ModelError(f"{SPURS_PATH} does not match its manifest.", "Reinstall fieldcam.")
+    if model.role is NetworkRole.SEGMENTATION:  # These two networks complete every detector.
+        manifest = _read_manifest(BUNDLED_FOLDER)
+        for path in SPURS_PATH, MEMBERS_PATH:
+            if hash_file(path) != manifest.get(path.stem, {}).get("sha256"):
+                raise ModelError(f"{path} does not match its manifest.", "Reinstall fieldcam.")
 
 
 def add_model(role: NetworkRole, source: Path, data: Path) -> SegmentationModel | StereoModel:

@@ -17,7 +17,7 @@ from export.train.recipe import read_recipe
 from fieldcam.formats.images import read_image
 from fieldcam.types.images import brighten
 from fieldcam.vision.backbone import PATCH_MM, PATCH_PX, Backbone
-from fieldcam.vision.model_registry import BUNDLED_FOLDER, find_models, verify_model
+from fieldcam.vision.model_registry import BUNDLED_FOLDER, find_models, hash_file, verify_model
 
 pytestmark = pytest.mark.export
 RECIPE = Path(stages.__file__).parents[1] / "recipe.toml"
@@ -25,7 +25,7 @@ PHOTOS = ("1707.jpg", "1708.jpg", "1808.jpg", "1890.jpg", "1985.jpg")
 TINY = {
     r"scenes = \d+,": "scenes = 0,",
     r"(seed = 600000, scenes =) 0": r"\1 1",
-    r"scenes = 700": "scenes = 2",
+    r"(?m)^scenes = \d+": "scenes = 2",
     r"(steps|batch|outlines) = \d+": r"\1 = 2",
     r"calibration_pairs = \d+": "calibration_pairs = 1",
     r'dinov2-base", blocks = .*\]': 'dinov2-small", blocks = [1]',
@@ -71,6 +71,8 @@ def test_tiny_recipe_makes_every_network(few_photos, tmp_path, monkeypatch, caps
     assert manifest["segmentation"]["recipe"]["masks"] == wanted["masks"]
     assert manifest["stereo"]["recipe"]["stereo"] == wanted["stereo"]
     assert manifest["spurs"]["recipe"] == wanted["spurs"]
+    assert manifest["members"]["recipe"] == wanted["members"]
+    assert manifest["members"]["sha256"] == hash_file(bundled / "members.npz")
     quantized = json.loads((bundled / "int8/manifest.json").read_text())["stereo"]
     assert quantized["quantized_from"] == models.stereo.sha256 != find_models().stereo.sha256
     labeled = json.loads((tmp_path / "work/labels/fruitlet_photos.json").read_text())["images"]

@@ -55,10 +55,10 @@ def test_match_probabilities_sum_to_at_most_one() -> None:
 
 def test_lost_and_new_fruitlet_count_once_in_the_block_record() -> None:
     new = Sphere(9, np.array([-14.0, 22.0, 14.0]), 4.5)
-    leaf = Pose(leaf_mm={"from": 0.0, "to": 60.0})
-    second = made_visit(2, made_view("b", [*later(ring(without=1)), new], leaf))
-    tracking = track_fruitlets([made_scan(0, ring()), second])
-    assert {(1, 1, 1), (9,)} < set(list_track_ids(collect_tracks(tracking)))
+    poses = (Pose(leaf_mm={"from": 0.0, "to": 60.0}, rise_deg=angle) for angle in (0, 15, -15))
+    views = (made_view(str(pose.rise_deg), [*later(ring(without=1)), new], pose) for pose in poses)
+    tracking = track_fruitlets([made_scan(0, ring()), made_visit(2, *views)])
+    assert {(1, 1, 1), (9, 9, 9)} < set(list_track_ids(collect_tracks(tracking)))
     record = build_block_record("North", {17: list_visits(tracking)})
     sightings = {each.fruitlet: each.sightings for each in record.fruitlets}
     assert sorted(sightings) == list("124567")
@@ -66,15 +66,16 @@ def test_lost_and_new_fruitlet_count_once_in_the_block_record() -> None:
     assert (before.diameter_mm, now.diameter_mm, is_uncertain_match(now)) == (8.0, 4.5, True)
 
 
-def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> None:
+def test_confirmed_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> None:
     aside = [replace(each, center_mm=each.center_mm - (40, 0, 0)) for each in ring()]
     near = [Sphere(10 + k, np.array([35.0, 16.0 * k - 16, 0]), 14.0) for k in range(3)]
     result = made_view("", later(aside)).result
     others = (replace(f, cluster=1, in_target=False) for f in made_view("", near).result.fruitlets)
     view = View("b", replace(result, fruitlets=(*result.fruitlets, *others)))
-    found = list_track_ids(track(made_scan(0, aside, 0), made_visit(2, view)))
+    first = edit_last(made_scan(0, aside, 0)).confirm(is_at_tree=True).scan
+    found = list_track_ids(track(first, made_visit(2, view)))
     assert sorted(found) == [(k, k) for k in range(6)]
-    editable = edit_last(made_scan(0, aside, 0), made_visit(2, view))
+    editable = edit_last(first, made_visit(2, view))
     added = editable.include([DetectionRef("b", 10)])
     assert added.listed.fruitlets[:6] == editable.listed.fruitlets
     rows = added.choose_cluster(7).listed.fruitlets

@@ -79,6 +79,15 @@ def test_an_answer_on_either_visit_settles_an_ambiguous_first_visit(answered: in
     assert list_rates(list_last(*scans))
 
 
+@pytest.mark.parametrize("first_id", [0, 10])
+def test_second_visit_shows_which_of_two_clusters_the_first_one_meant(first_id: int) -> None:
+    meant = shift(later(ring()), (48 if first_id else -48, 0, 0), first_id)
+    scans = scan_twins(0, ring()), pass_around(2, meant, (0, 30, 0))
+    first, second = list_visits(track_fruitlets(scans)).values()
+    assert sorted(row.refs[0].detection for row in first.fruitlets) == [k.id for k in meant]
+    assert list_rates(second) == pytest.approx([0.45] * 6)
+
+
 @pytest.mark.parametrize("is_same", [True, False])
 def test_only_a_scan_of_the_same_fruit_settles_an_ambiguous_first_visit(is_same: bool) -> None:
     other = zigzag(9.0)
@@ -139,12 +148,13 @@ def circle(day: int, spheres: list[Sphere], extra: Sphere, pose: Pose | None = N
 
 
 @pytest.mark.parametrize("diameter_mm", [7.0, None])
-def test_row_of_one_view_is_a_stray_unless_the_others_could_not_see_it(
-    diameter_mm: float | None,
-) -> None:
-    extra = Sphere(9, np.array([0.0, 24.0, -6.0]), diameter_mm)
-    in_the_open = list_last(circle(0, ring(), extra))
+def test_row_of_one_view_is_a_stray_if_the_others_could_see_it(diameter_mm: float | None) -> None:
+    in_the_open = list_last(circle(0, ring(), Sphere(9, np.array([0.0, 24.0, -6.0]), diameter_mm)))
     assert (len(in_the_open.fruitlets), in_the_open.next_step) == (6, NextStep.DONE)
+
+
+def test_sized_row_of_one_view_stays_if_a_leaf_hid_it_from_the_others() -> None:
+    extra = Sphere(9, np.array([0.0, 24.0, -6.0]), 7.0)
     behind_a_leaf = list_last(circle(0, ring(), extra, Pose(leaf_mm={"from": -14, "to": 14})))
     assert len(behind_a_leaf.fruitlets) == 7
 

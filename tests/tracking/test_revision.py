@@ -20,20 +20,24 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.ui.tui.text.history import format_day_row
 
 OWN = ring((9, 8, 7.5, 8.5))
-LEFT_OUT, NEIGHBORS = (41, 30), (38, 50)
-"""How far a fifth fruit hangs from the others on each visit, in mm."""
+SPUR_MM, OTHER_SPUR_MM = np.array([-8.0, 22, 0]), np.array([-55.0, -18, 0])
+LEFT_OUT, NEIGHBORS = (OTHER_SPUR_MM, SPUR_MM), (None, OTHER_SPUR_MM)
+"""Where the stalk of a fifth fruit seems to lead on each visit, if it shows at all."""
 
 
-def scan_with_fifth(visit, distance_mm, *others):
+def scan_with_fifth(visit, spur_mm, *more):
     own = OWN
     for _ in range(visit):
         own = later(own, spread=1.0)
-    fifth = Sphere(9, np.array([-distance_mm, 0, 0], float), 7.0 + visit * GROWN)
-    return made_scan(4 * visit, [*own, fifth, *others], 0, -30, 30)
+    own = [replace(sphere, spur_mm=SPUR_MM) for sphere in (*own, *more)]
+    fifth = Sphere(9, np.array([-38.0, 0, 0]), 7.0 + visit * GROWN, spur_mm=spur_mm)
+    if visit and spur_mm is OTHER_SPUR_MM:  # Another fruit shows that this spur is real.
+        own.append(Sphere(10, np.array([-62.0, 8, 0]), spur_mm=spur_mm))
+    return made_scan(4 * visit, [*own, fifth], 0, -30, 30)
 
 
-def scan_twice(distances_mm):
-    return [scan_with_fifth(*each) for each in enumerate(distances_mm)]
+def scan_twice(spurs_mm):
+    return [scan_with_fifth(*each) for each in enumerate(spurs_mm)]
 
 
 def list_all(*scans):
@@ -44,9 +48,9 @@ def list_rated(listed):
     return [row.number for row in listed.fruitlets if row.rate_mm_per_day is not None]
 
 
-@pytest.mark.parametrize(("distances_mm", "guessed", "true"), [(LEFT_OUT, 4, 5), (NEIGHBORS, 5, 4)])
-def test_both_lists_get_the_members_that_both_visits_show(distances_mm, guessed, true):
-    scans = scan_twice(distances_mm)
+@pytest.mark.parametrize(("spurs_mm", "guessed", "true"), [(LEFT_OUT, 4, 5), (NEIGHBORS, 5, 4)])
+def test_both_lists_get_the_members_that_both_visits_show(spurs_mm, guessed, true):
+    scans = scan_twice(spurs_mm)
     (alone,) = list_all(scans[0])
     first, second = list_all(*scans)
     assert (alone.present, first.present, len(second.fruitlets)) == (guessed, true, true)
@@ -56,20 +60,22 @@ def test_both_lists_get_the_members_that_both_visits_show(distances_mm, guessed,
 
 
 def test_third_visit_continues_the_revised_list():
-    first, _, third = list_all(*scan_twice((*LEFT_OUT, 30)))
+    first, _, third = list_all(*scan_twice((*LEFT_OUT, SPUR_MM)))
     assert (first.present, list_rated(third)) == (5, [1, 2, 3, 4, 5])
 
 
 def test_number_of_a_dropped_fruit_is_not_given_to_another():
     hidden_at_first = replace(later(ring(), spread=1.0)[4], id=4)
-    _, second = list_all(scan_with_fifth(0, 38), scan_with_fifth(1, 50, hidden_at_first))
+    _, second = list_all(
+        scan_with_fifth(0, None), scan_with_fifth(1, OTHER_SPUR_MM, hidden_at_first)
+    )
     assert [row.number for row in second.fruitlets] == [1, 2, 3, 4, 6]
 
 
-@pytest.mark.parametrize("distances_mm", [LEFT_OUT, NEIGHBORS])
+@pytest.mark.parametrize("spurs_mm", [LEFT_OUT, NEIGHBORS])
 @pytest.mark.parametrize("statement", ["confirmed", "edited", "counted"])
-def test_list_that_a_person_spoke_of_is_never_revised(distances_mm, statement):
-    scans = scan_twice(distances_mm)
+def test_list_that_a_person_spoke_of_is_never_revised(spurs_mm, statement):
+    scans = scan_twice(spurs_mm)
     editable = edit_last(scans[0])
     stated = {
         "confirmed": editable.confirm(is_at_tree=True).scan,
@@ -80,7 +86,7 @@ def test_list_that_a_person_spoke_of_is_never_revised(distances_mm, statement):
 
 
 def test_visit_to_another_cluster_revises_nothing():
-    scan = scan_with_fifth(0, 38)
+    scan = scan_with_fifth(0, None)
     first, _ = list_all(scan, made_scan(4, zigzag(9.0), 0, -30, 30))
     assert (first.present, first.revised_on) == (5, None)
 

@@ -1,10 +1,13 @@
 """Fruit that the last visit's list lacks, and that may be a neighbor's."""
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 from support.factories.clusters import Sphere, later, made_scan, ring, zigzag
 
-from fieldcam.tracking.fusion import select_fitting_views
+from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
+from fieldcam.tracking.fusion import fuse_views, select_fitting_views
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types.fruitlet_lists import Ambiguity
 
@@ -22,16 +25,20 @@ def test_list_without_any_known_fruitlet_asks_whether_it_is_the_same_cluster(cen
     assert second.review.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
 
 
-@pytest.mark.parametrize(("distance_mm", "rows"), [(40, 4), (36, 5)])
-def test_fruit_that_the_last_list_left_out_joins_only_if_the_views_are_sure(distance_mm, rows):
-    beside = Sphere(9, np.array([-44.0, 0, 0]), 7.0)
-    nearer = Sphere(9, np.array([-distance_mm, 0, 0], float), 9.0)
-    scans = (
-        made_scan(0, [*OWN, beside], 0, -30, 30),
-        made_scan(4, [*later(OWN, spread=1.0), nearer], 0, -30, 30),
-    )
-    first, second = track_fruitlets(scans).values()
-    assert (len(first.rows), len(second.rows)) == (4, rows)
+@pytest.mark.parametrize(("highest", "rows"), [(MIN_MATCH_CONFIDENCE, 4), (1, 5)])
+def test_fruit_that_the_last_list_left_out_joins_only_if_the_views_are_sure(highest, rows):
+    for distance_mm in range(36, 70):
+        beside = Sphere(9, np.array([-distance_mm, 0, 0], float), 7.0)
+        second = made_scan(4, later([*OWN, beside], spread=1.0), 0, -30, 30)
+        *_, probability = fuse_views(second.views).membership.values()
+        if probability < highest:
+            break
+    assert probability > 0.5
+    own = [replace(sphere, spur_mm=np.array([0.0, 25, 0])) for sphere in OWN]
+    astray = replace(beside, spur_mm=beside.center_mm - (20, 20, 0))
+    # A count keeps the second visit from revising the first list.
+    first = replace(made_scan(0, [*own, astray], 0, -30, 30), has_counted_fruit=True)
+    assert [len(stored.rows) for stored in track_fruitlets([first, second]).values()] == [4, rows]
 
 
 def test_one_view_that_fits_by_chance_does_not_join_a_loop():
