@@ -322,17 +322,25 @@ class Linker:
 
         matches, matching = self._assign(matching)
         landmarks = self.reconstruction.landmarks
+        matched = [landmarks[column] for column in matches.values()]
+        # An earlier visit may have missed the tagged cluster, and listed a neighbor. If today's
+        # views point to other fruit, their evidence therefore counts against that list.
+        likely = {landmark for landmark, probability in membership.items() if probability > 0.5}
+        is_disputed = bool(likely) and likely.isdisjoint(matched)
         for row, track in enumerate(self._placed):
             probabilities = matching.probabilities[row]
             if row in matches:
                 landmark = landmarks[matches[row]]
+                if is_disputed and (before := self._proposal.rows[track].membership) < 1:
+                    log_odds = logit(before) + logit(membership[landmark])
+                    self._proposal.update(track, membership=float(expit(log_odds)))
                 confidence = same_cluster * min(float(probabilities[matches[row]]), 1.0)
                 self._record(
                     track, landmark, membership[landmark], confidence * trust_entries(track)
                 )
             else:
                 self._move_unmatched(track, matching.pose, float(probabilities.sum()))
-        return [landmarks[column] for column in matches.values()]
+        return matched
 
     def _assign(self, matching: VisitMatching) -> tuple[dict[int, int], VisitMatching]:
         """Apply the list's links to a matching, and assign the rest by the Hungarian algorithm.
