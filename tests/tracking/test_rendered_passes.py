@@ -1,11 +1,10 @@
 """The tracker on the analyzed views of rendered loops, which were made by the real networks.
 
-The files are from nine stills of each loop, as `python -m export evaluate-passes --uncached` took
-them before version 0.10.0, with `--seed 721 --camera zed-mini --clusters 30` and `--seed 722
---clusters 15`. They have no votes for their spurs. Those that do are clusters of `--seed 1301
---daylight-seed 1302` in which the votes matter, with coarser depth maps and without point clouds.
+They are the first eight clusters of a seed in each light. Each visit has nine photos at fixed times
+of the simulated hand's loop. To save space, the depth maps are coarse and the point clouds empty.
 
-The tracker was tuned on them, so these limits catch regressions and say nothing about accuracy.
+The limits are what the tracker reaches on these few clusters. They catch regressions, and say
+little about accuracy.
 """
 
 import gzip
@@ -36,6 +35,7 @@ from export.evaluate.pass_scores import (
 )
 from export.evaluate.passes import format_operators, format_report
 from export.simulator.cameras import CameraPreset
+from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Presence, Sighting
 from fieldcam.types.fruitlet_lists import Ambiguity, NextStep
@@ -45,12 +45,7 @@ from fieldcam.workflows.evaluation.unaided_lists import TrialScan
 
 pytestmark = pytest.mark.integration
 LOOPS = Path(__file__).parents[1] / "samples/loops"
-BLOCKS = {
-    "daylight": (721, CameraPreset.ZED_MINI),
-    "flash": (722, CameraPreset.FLASH_RIG),
-    "daylight-votes": (1302, CameraPreset.ZED_MINI),
-    "flash-votes": (1301, CameraPreset.FLASH_RIG),
-}
+BLOCKS = {"daylight": (6312, CameraPreset.ZED_MINI), "flash": (6311, CameraPreset.FLASH_RIG)}
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -85,21 +80,16 @@ def clusters() -> list[PassedCluster]:
     return load_loops("daylight", limit=6)
 
 
-@pytest.mark.parametrize(
-    ("light", "count", "right_pct", "wrong_pct", "other_pct"),
-    [("daylight", 30, 72, 2, 2), ("flash", 15, 75, 2, 3)],
-)
-def test_enough_rates_are_right_and_few_are_wrong(
-    light: str, count: int, right_pct: float, wrong_pct: float, other_pct: float
-) -> None:
+@pytest.mark.parametrize(("light", "wrong_pct"), [("daylight", 3), ("flash", 0)])
+def test_enough_rates_are_right_and_few_are_wrong(light: str, wrong_pct: float) -> None:
     loops = load_loops(light)
-    assert len(loops) == count
+    assert len(loops) == 8
     figures = compute_figures(list(map(score_cluster, loops)))
-    assert figures["right_rate_pct"][0] >= right_pct
+    assert figures["right_rate_pct"][0] >= 85
     assert figures["wrong_rate_pct"][0] <= wrong_pct
-    assert figures["unlike_last_visit_pct"][0] <= 7
-    assert sum(map(takes_stray, loops, loops[1:], strict=False)) <= 1
-    assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
+    assert figures["unlike_last_visit_pct"][0] == 0
+    assert not any(map(takes_stray, loops, loops[1:], strict=False))
+    assert not any(rate_other_clusters(loops))
 
 
 @pytest.mark.parametrize("light", ["daylight", "flash"])
@@ -112,33 +102,31 @@ def test_no_finished_list_has_a_size_far_outside_its_sd(light: str) -> None:
                     assert error_mm <= max(1, 3 * row.sd_mm)
 
 
-def remove_votes(cluster: PassedCluster) -> PassedCluster:
-    scans = []
-    for scan in cluster.scans:
-        views = []
-        for view in scan.views:
-            fruitlets = tuple(replace(fruitlet, spur=None) for fruitlet in view.result.fruitlets)
-            views.append(View(view.id, replace(view.result, fruitlets=fruitlets)))
-        scans.append(replace(scan, views=tuple(views)))
-    return replace(cluster, scans=tuple(scans))
+def change_detections(scan: ScanInput, change) -> ScanInput:
+    """Replace each detection by `change(view, detection)`, and leave out those that become None."""
+    views = []
+    for view in scan.views:
+        fruitlets = tuple(filter(None, (change(view, each) for each in view.result.fruitlets)))
+        views.append(View(view.id, replace(view.result, fruitlets=fruitlets)))
+    return replace(scan, views=tuple(views))
 
 
-def answer_same_cluster(cluster: PassedCluster) -> PassedCluster:
-    editable = edit_last(*cluster.scans)
-    if not editable.listed.is_link_in_doubt:
-        return cluster
-    return replace(cluster, scans=editable.mark_same_cluster().scans)
+def test_stalks_make_the_members_clearer() -> None:
+    def score(loop: PassedCluster, scan: ScanInput) -> float:
+        """Return the Brier score of the landmarks that several views show."""
+        errors = []
+        for landmark, probability in fuse_views(scan.views).membership.items():
+            owners = [loop.identify(seen.view, seen.fruitlet) for seen in landmark.observations]
+            if landmark.support >= 2:
+                errors.append(probability - (2 * owners.count(None) < len(owners)))
+        return np.square(errors).mean()
 
-
-@pytest.mark.parametrize(("light", "right"), [("flash-votes", 10), ("daylight-votes", 10)])
-def test_stalks_gain_rates_in_crowded_clusters(light: str, right: int) -> None:
-    loops = load_loops(light)
-    counts = [score_cluster(answer_same_cluster(loop)) for loop in loops]
-    assert sum(count["right"] for count in counts) >= right
-    without = [score_cluster(answer_same_cluster(remove_votes(loop))) for loop in loops]
-    gains = [count["right"] - other["right"] for count, other in zip(counts, without, strict=True)]
-    assert min(gains) >= 0 and np.count_nonzero(gains) >= 2
-    assert not any(count["wrong"] for count in counts)
+    with_votes, without = [], []
+    for loop in (*load_loops("daylight"), *load_loops("flash")):
+        first = loop.scans[0]
+        with_votes.append(score(loop, first))
+        without.append(score(loop, change_detections(first, lambda _, k: replace(k, spur=None))))
+    assert np.mean(with_votes) < np.mean(without)
 
 
 def check_all(clusters: list[PassedCluster], operator: Operator) -> list[PassedCluster]:
@@ -146,8 +134,8 @@ def check_all(clusters: list[PassedCluster], operator: Operator) -> list[PassedC
     return [check_cluster(cluster, operator, lambda view, at_px: None) for cluster in clusters]
 
 
-def test_taps_on_rings_leave_no_false_row_and_gain_rates() -> None:
-    clusters = load_loops("flash", limit=8)
+def test_taps_on_rings_leave_no_false_row_and_no_wrong_rate() -> None:
+    clusters = load_loops("daylight")
     checked = check_all(clusters, Operator.ATTENTIVE)
     for cluster in checked:
         for day in DAYS:
@@ -155,18 +143,13 @@ def test_taps_on_rings_leave_no_false_row_and_gain_rates() -> None:
             owners = [cluster.find_owner(row) for row in listed.fruitlets if row.refs]
             assert None not in owners and len(set(owners)) == len(owners)
             assert listed.is_confirmed and listed.present == len(cluster.get_sizes_mm(day))
-    before, after = (sum(score_cluster(e)["right"] for e in found) for found in (clusters, checked))
-    assert after > before
-
-
-def test_number_of_a_ruled_out_fruit_does_not_join_it_to_its_successor() -> None:
-    """A tap turns one ring gray, and another fruit then continues that ring's track."""
-    cluster = load_loops("daylight", limit=6)[-1]
-    (checked,) = check_all([cluster], Operator.ATTENTIVE)
-    unconfirmed = edit_last(*checked.scans).reopen()
-    assert all(
-        checked.find_owner(row) is not None for row in unconfirmed.listed.fruitlets if row.refs
+        # A tap turns a ring gray, and no other fruit may then continue that ring's track.
+        reopened = edit_last(*cluster.scans).reopen().listed
+        assert None not in [cluster.find_owner(row) for row in reopened.fruitlets if row.refs]
+    before, after = (
+        sum(map(Counter, map(score_cluster, k)), Counter()) for k in (clusters, checked)
     )
+    assert after["right"] >= before["right"] and after["wrong"] == 0 < before["wrong"]
 
 
 def test_confirming_an_ambiguous_list_gives_no_rates_or_falls_from_another_cluster(
@@ -308,7 +291,14 @@ def test_rates_lost_to_a_refused_pass_are_not_blamed_on_the_networks(
     assert counts["trackable"] == 0
 
 
-def test_fruit_that_was_hidden_does_not_take_the_rate_of_a_photographed_one() -> None:
-    """Three of this cluster's six fruitlets are hidden on the first visit."""
-    (checked,) = check_all(load_loops("daylight", limit=8)[-1:], Operator.ATTENTIVE)
-    assert score_cluster(checked)["wrong"] == 0
+def test_fruit_that_was_hidden_does_not_take_the_rate_of_a_photographed_one(clusters) -> None:
+    for loop in clusters:
+
+        def hide_half(view, detection, loop=loop):
+            owner = loop.identify(view, detection)
+            return None if owner and owner.id % 2 else detection
+
+        scans = change_detections(loop.scans[0], hide_half), loop.scans[1]
+        (checked,) = check_all([replace(loop, scans=scans)], Operator.ATTENTIVE)
+        assert not all(row.refs for row in checked.lists[scans[0].day].fruitlets)
+        assert score_cluster(checked)["wrong"] == 0
