@@ -85,9 +85,8 @@ class EditableList:
         reconstruction, members = locate_rows(fuse_views(scan.views), scan)
         stated = {k for k, kept in members.items() if kept.stated_link or kept.number == number}
         reconstruction = dataclasses.replace(reconstruction, stated=reconstruction.stated | stated)
-        likely = [landmark for landmark in members if landmark in reconstruction.candidates]
         rows = [other for other in draft.rows if not other.pixels]
-        for landmark in reconstruction.expand_target(likely):
+        for landmark in reconstruction.target:
             rows.append(members.get(landmark) or StoredRow(pixels=self._locate(landmark.refs)))
         return self.store(replace(draft, rows=tuple(rows)).open_links())
 

@@ -44,11 +44,16 @@ class VisitGeometry:
     viewing_rays: F64
     """The (V, 3) unit vector through the center of each view's image."""
 
-    def describe(self) -> tuple[F64, F64]:
-        """Return the (N, C) features of the landmarks, and the (N, N, P) features of each pair."""
+    def describe(self, cluster_mm: F64 | None = None) -> tuple[F64, F64]:
+        """Return the (N, C) features of the landmarks, and the (N, N, P) features of each pair.
+
+        If the (3,) place of the cluster is known, it replaces the aim, and the tag is left out.
+        They could otherwise overrule a person who says that another cluster is meant.
+        """
         aim_mm, range_certainty = self._locate_aim()
-        has_tag = self.tag_mm is not None
-        tag_mm = aim_mm if self.tag_mm is None else self.tag_mm
+        aim_mm, tag_mm = (aim_mm, self.tag_mm) if cluster_mm is None else (cluster_mm, None)
+        has_tag = tag_mm is not None
+        tag_mm = aim_mm if tag_mm is None else tag_mm
         centers_mm, spurs_mm = self.centers_mm, self.centers_mm + self.stalks_mm
         has_stalk = self.stalk_precisions.any(axis=(1, 2))[:, None]
         is_sized = np.isfinite(self.diameters_mm)

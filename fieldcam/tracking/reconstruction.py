@@ -43,8 +43,6 @@ SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
 MAX_DEPTH_GAP_SD = 3.0
-MIN_CANDIDATE_PROBABILITY = 0.1
-"""After the operator has added a fruit, a listed one stays if it is this likely to be with it."""
 MIN_CLUSTER_PROBABILITY = 0.2
 """If no landmark is this likely to be a member, the views show none."""
 _combine_views_cached = lru_cache(maxsize=256)(combine_views)
@@ -209,17 +207,6 @@ class Reconstruction:
         return stalks
 
     @property
-    def candidates(self) -> list[Landmark]:
-        """The landmarks that may be the cluster's, given what the operator said."""
-        if not (self.stated or self.has_only_stated):
-            return list(self.landmarks)
-        return [
-            landmark
-            for landmark, probability in self.membership.items()
-            if landmark in self.target or probability >= MIN_CANDIDATE_PROBABILITY
-        ]
-
-    @property
     def membership(self) -> dict[Landmark, float]:
         """The probability that each landmark is a fruitlet of the cluster, by this visit alone."""
         probabilities, _ = self._membership_estimate
@@ -260,14 +247,15 @@ class Reconstruction:
             members = [landmark for landmark in landmarks if landmark in self.stated]
             return {landmark: float(landmark in members) for landmark in landmarks}, members
         is_known = np.array([landmark in known_members for landmark in landmarks])
-        estimates = estimate_membership(*self._features, describe_hints(is_known, other_visit))
+        known_mm = self._geometry.centers_mm[is_known]
+        features = self._geometry.describe(known_mm.mean(axis=0) if is_known.any() else None)
+        estimates = estimate_membership(*features, describe_hints(is_known, other_visit))
         # If two clusters are equally likely, the list must still be one of them. The members are
         # therefore those that go with the known ones, or else with the likeliest one.
         given_known = estimates
         if not is_known.any() and estimates.max() >= MIN_CLUSTER_PROBABILITY:
             is_known[estimates.argmax()] = True
-            hints = describe_hints(is_known, other_visit)
-            given_known = estimate_membership(*self._features, hints)
+            given_known = estimate_membership(*features, describe_hints(is_known, other_visit))
             # Each is a member at least whenever it is one together with the likeliest.
             estimates = np.maximum(estimates, estimates.max() * given_known)
         probabilities = dict(zip(landmarks, estimates.tolist(), strict=True))
@@ -281,7 +269,7 @@ class Reconstruction:
         return probabilities, members
 
     @cached_property
-    def _features(self) -> tuple[F64, F64]:
+    def _geometry(self) -> VisitGeometry:
         """What the member network reads about the landmarks."""
         support = np.zeros((len(self.landmarks), len(self.poses)))
         for row, landmark in enumerate(self.landmarks):
@@ -303,7 +291,7 @@ class Reconstruction:
             tag_mm=None if self.tag is None else np.array(self.tag.translation_mm),
             cameras_mm=np.array([pose.invert(np.zeros(3)) for pose in self.poses.values()]),
             viewing_rays=np.array(viewing_rays),
-        ).describe()
+        )
 
     def _estimate_miss(self, landmark: Landmark) -> float:
         """Return the probability that the views which lack a landmark would miss a fruit there."""

@@ -21,7 +21,7 @@ from support.factories.clusters import (
 from fieldcam.tracking.listing import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
-from fieldcam.types import Presence
+from fieldcam.types import DetectionRef, Presence
 from fieldcam.types.fruitlet_lists import Ambiguity, FruitletList, NextStep, ScanOutcome
 
 pytestmark = pytest.mark.integration
@@ -56,6 +56,19 @@ def test_cluster_that_the_camera_circles_wins_on_any_side_of_the_tag(
     )
     assert sorted(each.refs[0].detection for each in listed.fruitlets) == list(range(6))
     assert (listed.ambiguity, listed.next_step) == (None, NextStep.DONE)
+
+
+@pytest.mark.parametrize("orbits_deg", [(0,), (0, 30, -30)])
+@pytest.mark.parametrize("distance_mm", [60, 90, 120, 200])
+def test_choice_of_another_cluster_overrules_the_tag_and_the_aim(
+    distance_mm: float, orbits_deg: tuple[float, ...]
+) -> None:
+    other = shift(ring()[:4], np.multiply(distance_mm, (-0.8, -0.6, 0)), 10)
+    editable = edit_last(made_scan(0, [*ring()[:4], *other], *orbits_deg))
+    refs = [DetectionRef(view.id, 10) for view in editable.scan.views]
+    added = editable.include(refs)
+    rows = added.choose_cluster(added.listed.numbers[refs[0]]).listed.fruitlets
+    assert sorted(row.refs[0].detection for row in rows) == [10, 11, 12, 13]
 
 
 def scan_twins(day: int, spheres: list[Sphere]) -> ScanInput:
