@@ -47,8 +47,8 @@ class VisitGeometry:
     def describe(self, cluster_mm: F64 | None = None) -> tuple[F64, F64]:
         """Return the (N, C) features of the landmarks, and the (N, N, P) features of each pair.
 
-        If the (3,) place of the cluster is known, it replaces the aim, and the tag is left out.
-        They could otherwise overrule a person who says that another cluster is meant.
+        If a person or a match has shown the (3,) place of the cluster, the visit is described like
+        one that was aimed there and saw no tag. The tag and the aim could otherwise overrule them.
         """
         aim_mm, range_certainty = self._locate_aim()
         aim_mm, tag_mm = (aim_mm, self.tag_mm) if cluster_mm is None else (cluster_mm, None)

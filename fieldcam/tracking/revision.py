@@ -4,7 +4,6 @@ A first list is the weakest, because nothing is known of the cluster yet. The se
 same fruit from other sides, and the member network reads what it says about each.
 """
 
-import dataclasses
 from itertools import count
 
 import numpy as np
@@ -13,7 +12,6 @@ from msgspec.structs import replace
 from fieldcam.tracking.association import ExpectedFruitlet, match_visit
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.member_features import describe_other_visit
-from fieldcam.tracking.reconstruction import locate_rows
 from fieldcam.tracking.tracks import ScanInput, locate_refs
 from fieldcam.types.stored_lists import StoredList, StoredRow
 
@@ -24,9 +22,6 @@ def revise_members(first: ScanInput, second: ScanInput) -> StoredList | None:
     A fruitlet keeps its number, and no number passes to another, because it may be on the fruit.
     """
     before, now = fuse_views(first.views), fuse_views(second.views)
-    if second.stored.confirmation is not None:
-        now, confirmed = locate_rows(now, second)
-        now = dataclasses.replace(now, stated=frozenset(confirmed), has_only_stated=True)
     if not (before.target and now.target):
         return None
     days = (second.day - first.day).days
@@ -38,9 +33,8 @@ def revise_members(first: ScanInput, second: ScanInput) -> StoredList | None:
     membership, members = before.weigh_members(second_visit)
 
     listed = {before.find_landmark(set(row.refs)): row for row in first.stored.rows}
-    # If no fruit of a clear list stays, a person must say which visit showed the right cluster.
-    is_revisable = listed.keys() != set(members) and not listed.keys().isdisjoint(members)
-    if not members or (first.stored.is_known and not is_revisable):
+    # If no fruit stays, the visits disagree about the whole cluster, which a person must settle.
+    if listed.keys() == set(members) or listed.keys().isdisjoint(members):
         return None
     numbers = count(first.stored.last_number + 1)
     rows = []

@@ -115,9 +115,7 @@ def _propose_with_revision(
     (first,) = firsts
     revision = scan.stored.revision
     is_new = scan.stored.measured_on is None and not scan.is_touched
-    # An answer about the second visit can also show which cluster an ambiguous first one meant.
-    is_open = is_new or (revision is None and not first.stored.is_known)
-    if is_open and not (first.is_touched or first.has_counted_fruit):
+    if is_new and not (first.is_touched or first.has_counted_fruit):
         if (draft := revise_members(first, scan)) is None:
             return None
         revised, _ = _propose(dataclasses.replace(first, stored=draft), [], False, rule)
@@ -127,7 +125,7 @@ def _propose_with_revision(
         return None
     first = dataclasses.replace(first, stored=revision.stored)
     joined, same_cluster = _propose(scan, [first], was_bare, rule)
-    is_clear = same_cluster >= CLEAR_MATCH_PROBABILITY or not is_open
+    is_clear = same_cluster >= CLEAR_MATCH_PROBABILITY or not is_new
     if not (first.stored.is_known and joined.is_known and is_clear):
         return None
     return replace(joined, revision=revision)

@@ -1,7 +1,7 @@
 """An occlusion model: the visibility of a 3D position in a view, from the view's depth map.
 
-This one model says whether a detection that the other views lack is a false positive, whether a
-missing fruitlet has fallen, and from which side a hidden one may show.
+This one model says whether the other views should have shown a detection, whether a missing
+fruitlet has fallen, and from which side a hidden one may show.
 """
 
 from collections.abc import Mapping

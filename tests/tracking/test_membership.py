@@ -93,12 +93,11 @@ def test_an_answer_on_either_visit_settles_an_ambiguous_first_visit(answered: in
 
 
 @pytest.mark.parametrize("first_id", [0, 10])
-def test_second_visit_shows_which_of_two_clusters_the_first_one_meant(first_id: int) -> None:
-    meant = shift(later(ring()), (48 if first_id else -48, 0, 0), first_id)
-    scans = scan_twins(0, ring()), pass_around(2, meant, (0, 30, 0))
-    first, second = list_visits(track_fruitlets(scans)).values()
-    assert sorted(row.refs[0].detection for row in first.fruitlets) == [k.id for k in meant]
-    assert list_rates(second) == pytest.approx([0.45] * 6)
+def test_second_visit_never_gives_an_ambiguous_first_one_other_fruit(first_id: int) -> None:
+    first = scan_twins(0, ring())
+    one_twin = shift(later(ring()), (48 if first_id else -48, 0, 0), first_id)
+    lists = list_visits(track_fruitlets([first, pass_around(2, one_twin, (0, 30, 0))]))
+    assert lists[first.day].numbers == list_last(first).numbers
 
 
 @pytest.mark.parametrize("is_same", [True, False])
