@@ -228,14 +228,14 @@ def test_list_names_who_made_each_row_and_link(ann: Crew) -> None:
 
 
 def test_adding_a_fruit_removes_none(ann: Crew) -> None:
-    """The stalks miss their spur by 5 to 14 mm, so the tracker takes them for two clusters."""
+    """Two stalks seem to meet elsewhere, so the tracker takes the fruit for two clusters."""
     fruit = [
         ((-19, 3, -4), 8.8, (10, -1, -1)),
         ((-3, -32, -4), 9.1, (-4, -1, 4)),
-        ((26, 2, -3), 7.6, (0, 3, -14)),
+        ((26, 2, -3), 7.6, (50, -8, -5)),
         ((-12, -19, -7), 9.2, (-5, -8, 1)),
         ((-4, 17, -4), 9.0, (-2, -5, 0)),
-        ((32, 11, -11), 9.6, (7, 4, 1)),
+        ((32, 11, -11), 9.6, (51, -7, -6)),
     ]
     spheres = [
         Sphere(k, np.array(center, float), size_mm, spur_mm=np.array(end, float))
