@@ -78,7 +78,7 @@ def _visit(rng: Generator, scene: Scene) -> Visit | None:
     is_rare = objects.is_detected.mean(axis=1) < 0.4
     faint_rates = vary(rng, 0.02, 0.25) * (1 + 2 * is_rare) + 0.55 * ~objects.is_fruit
     is_faint = rng.random(objects.visible.shape) < faint_rates[:, None]
-    support = objects.is_detected * np.where(is_faint, FAINT_SUPPORT, 1.0)
+    support = np.where(is_faint, FAINT_SUPPORT, 1.0) * objects.is_detected
     is_sized = (support == 1) & (rng.random(support.shape) > vary(rng, 0.05, 0.4))
     rays = normalize(objects.centers_mm[:, None] - cameras_mm)
     centers_mm, covariances_mm2 = _place(rng, objects, rays, is_sized, is_faint, aim_mm)
