@@ -247,13 +247,17 @@ class Reconstruction:
             members = [landmark for landmark in landmarks if landmark in self.stated]
             return {landmark: float(landmark in members) for landmark in landmarks}, members
         is_known = np.array([landmark in known_members for landmark in landmarks])
-        known_mm = self._geometry.centers_mm[is_known]
-        features = self._geometry.describe(known_mm.mean(axis=0) if is_known.any() else None)
-        estimates = estimate_membership(*features, describe_hints(is_known, other_visit))
-        # If two clusters are equally likely, the list must still be one of them. The members are
-        # therefore those that go with the known ones, or else with the likeliest one.
-        given_known = estimates
-        if not is_known.any() and estimates.max() >= MIN_CLUSTER_PROBABILITY:
+        features = self._geometry.describe()
+        hints = describe_hints(np.zeros_like(is_known), other_visit)
+        estimates = given_known = estimate_membership(*features, hints)
+        if is_known.any():
+            if estimates[is_known].mean() < 0.5:  # The tag and the aim point to other fruit.
+                features = self._geometry.describe(self._geometry.centers_mm[is_known].mean(axis=0))
+            hints = describe_hints(is_known, other_visit)
+            estimates = given_known = estimate_membership(*features, hints)
+        elif estimates.max() >= MIN_CLUSTER_PROBABILITY:
+            # If two clusters are equally likely, the list must still be one of them. The members
+            # are therefore those that go with the likeliest one.
             is_known[estimates.argmax()] = True
             given_known = estimate_membership(*features, describe_hints(is_known, other_visit))
             # Each is a member at least whenever it is one together with the likeliest.
