@@ -247,7 +247,7 @@ class Reconstruction:
             members = [landmark for landmark in landmarks if landmark in self.stated]
             return {landmark: float(landmark in members) for landmark in landmarks}, members
         is_known = np.array([landmark in known_members for landmark in landmarks])
-        features = self._geometry.describe()
+        features = self._features
         hints = describe_hints(np.zeros_like(is_known), other_visit)
         estimates = given_known = estimate_membership(*features, hints)
         if is_known.any():
@@ -271,6 +271,11 @@ class Reconstruction:
             if is_member or landmark.is_manual:
                 members.append(landmark)
         return probabilities, members
+
+    @cached_property
+    def _features(self) -> tuple[F64, F64]:
+        """The network's input, which a list, its revision and its new rows all need."""
+        return self._geometry.describe()
 
     @cached_property
     def _geometry(self) -> VisitGeometry:
