@@ -1,8 +1,8 @@
 """Random clusters with their neighbors and their tag, as bare geometry on two days.
 
 The member network learns from these, so that it needs no rendering. Each scene draws its own
-spreads, from ranges much wider than those of the renderer. The tagged cluster is drawn like any
-other, so only its tag and the camera's aim can reveal it. The z axis points away from the operator.
+spreads, from ranges much wider than those of the renderer. The tagged cluster has the same shapes
+and growth as its neighbors, so those cannot reveal it. The z axis points away from the operator.
 """
 
 from dataclasses import dataclass

@@ -227,7 +227,7 @@ def _sum_views(rays: F64, across: F64, along: F64, points_mm: F64) -> tuple[F64,
 
 
 def _match(rng: Generator, first: Visit, second: Visit) -> F64:
-    """Return (N, M) probabilities like those of `match_visit`, which finds members no better."""
+    """Return (N, M) probabilities like those of `match_visit`, with equal errors for all fruit."""
     is_same = np.equal.outer(first.ids, second.ids) & (first.ids != NO_FRUIT)[:, None]
     is_found = rng.random(is_same.shape) < rng.uniform(0.5, 1.1)
     # A wrong partner is a near one.

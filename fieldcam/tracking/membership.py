@@ -1,8 +1,8 @@
 """The network that says which of a visit's landmarks are fruitlets of the tagged cluster.
 
 It is a small transformer in which each landmark attends to the others, guided by the features of
-each pair. The others are neighbors' fruit, round leaves and misplaced copies. It has learned from
-simulated geometry only.
+each pair. A landmark that is no member is a neighbor's fruit, a round leaf or a misplaced copy. The
+network has learned from simulated geometry only.
 
 `compute_log_odds` uses only operators that NumPy and PyTorch share, so the app runs the code that
 was trained, and loads no runtime for it.

@@ -107,7 +107,7 @@ def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN)
     mean_mm = float(weights @ sizes)
 
     # Unless most sizes are inliers, the outliers may be the right ones, so they add to the error.
-    # A larger one is doubted only by a clear majority, because occlusion makes sizes too small.
+    # Ignoring a larger one takes a lead of two, because occlusion makes sizes too small.
     lead = 2 * is_inlier.sum() - len(sizes)
     is_counted = is_inlier | (lead <= np.where(sizes > mean_mm, 1, 0))
     residuals = (sizes - mean_mm) / sds
