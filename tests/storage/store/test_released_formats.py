@@ -25,7 +25,7 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.storage.store.tables import update_tables
 
 SAMPLES = Path(__file__).parents[2] / "samples/formats"
-FORMATS = 2, 3, 4, 5
+FORMATS = 2, 3, 4, 5, 6
 SECOND_DAY = date(2026, 5, 25)
 FRUITLETS = (
     "SELECT tag, date, number, state, round(diameter_mm, 3), round(rate_mm_per_day, 3), measured_by"
@@ -168,6 +168,12 @@ def test_an_imported_trial_keeps_its_treatments_and_labels(tmp_path: Path) -> No
         ["NAA", "A", "33"],
         ["NAA", "B", "34"],
     ]
+
+
+@pytest.mark.integration
+def test_replaced_and_withdrawn_tables_keep_their_last_state(tmp_path: Path) -> None:
+    sql = "SELECT treatment, diameter_mm FROM fruitlets WHERE tag > 33 AND date = '2026-05-25'"
+    assert sorted(query(unpack(tmp_path, 6), sql)) == [["NAA 10", "11.0"], ["NAA 10", "7.8"]]
 
 
 def test_a_full_disk_during_the_upgrade_changes_nothing(
