@@ -58,8 +58,3 @@ def test_realtime_shares_its_backbone() -> None:
     assert tuple(names["conv2.1.weight"].shape) == (256, 128, 3, 3)
     assert tuple(names["update_block.mask.2.weight"].shape) == (576, 256, 1, 1)
     assert not [name for name in names if name.startswith("fnet")]
-
-
-@pytest.mark.parametrize("config", [raft.OFFICIAL, raft.REALTIME, raft.BUNDLED])
-def test_configuration_survives_a_round_trip(config: object) -> None:
-    assert raft.RaftConfig.from_dict(config.as_dict()) == config

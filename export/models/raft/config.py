@@ -1,6 +1,5 @@
 """Architecture settings of RAFT-Stereo and its standard configurations."""
 
-from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 from typing import Any
@@ -56,17 +55,8 @@ class RaftConfig:
         return (late[2], late[1], late[0]) if self.early_stride else late
 
     def as_dict(self) -> dict[str, Any]:
-        """Return the settings as plain values for a checkpoint or manifest."""
+        """Return the settings as plain values for the manifest."""
         return asdict(self) | {"context_norm": str(self.context_norm)}
-
-    @classmethod
-    def from_dict(cls, values: Mapping[str, Any]) -> RaftConfig:
-        """Build a configuration from the output of `as_dict`, or from its JSON form."""
-        plain = dict(values)
-        for name in ("hidden_dims", "encoder_widths"):
-            plain[name] = tuple(plain[name])
-        plain["context_norm"] = Norm(plain["context_norm"])
-        return cls(**plain)
 
 
 OFFICIAL = RaftConfig()
