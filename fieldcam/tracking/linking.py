@@ -29,7 +29,12 @@ from fieldcam.tracking.missing import (
     update_fall_probability,
 )
 from fieldcam.tracking.proposal import GUESS_CONFIDENCE, Proposal
-from fieldcam.tracking.reconstruction import Landmark, build_observations, locate_rows
+from fieldcam.tracking.reconstruction import (
+    Landmark,
+    Reconstruction,
+    build_observations,
+    locate_rows,
+)
 from fieldcam.tracking.sheets import trust_entries
 from fieldcam.tracking.tracks import (
     ScanInput,
@@ -429,7 +434,7 @@ class Linker:
         # The stored sizes are means, so another rule needs the views.
         has_size = bool(member.detections) and self._rule is SizeRule.MEAN
         is_kept = has_size or member.source is SizeSource.CALIPERS
-        size = member.sighting if is_kept else _measure(landmark, self._rule)
+        size = member.sighting if is_kept else _measure(landmark, self.reconstruction, self._rule)
         size_mm = size.diameter_mm or (row.place.diameter_mm if row.place else TYPICAL_DIAMETER_MM)
         self._proposal.rows[track] = structs.replace(
             row.with_size(size),
@@ -534,9 +539,9 @@ class Linker:
         return row
 
 
-def _measure(landmark: Landmark, rule: SizeRule) -> Sighting:
+def _measure(landmark: Landmark, reconstruction: Reconstruction, rule: SizeRule) -> Sighting:
     """Return a landmark's size, unless that is too imprecise and no person has asked for it."""
-    size = combine_views(landmark.measurements, rule)
+    size = combine_views(landmark.measurements, rule, reconstruction.count_misses(landmark))
     is_imprecise = (size.sd_mm or 0) > MAX_RELATIVE_SD * (size.diameter_mm or 0)
     if is_imprecise and not landmark.is_manual:
         return Sighting(Presence.SEEN)

@@ -224,6 +224,16 @@ class Reconstruction:
         best = max(shared, key=shared.__getitem__, default=None)
         return best if best is not None and shared[best] else None
 
+    def count_misses(self, landmark: Landmark) -> int:
+        """Return the number of stereo views that lack a landmark, or 0 if a person outlined it.
+
+        A phone's views are not counted, because they give one size together.
+        """
+        if landmark.is_manual:
+            return 0
+        showing = {observation.view for observation in landmark.observations}
+        return sum(view.part is None and view not in showing for view in self.poses)
+
     def expand_target(self, known_members: Collection[Landmark]) -> list[Landmark]:
         """Return the landmarks of the tagged cluster, given some that are known to belong to it."""
         _, members = self._estimate_membership({*known_members, *self.stated})

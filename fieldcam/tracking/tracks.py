@@ -48,7 +48,7 @@ FIRST_OUTLINE_ID = 1000
 VIEW_CORRELATION = 0.3
 """The correlation between the size errors of one fruitlet in two views of a visit."""
 LONE_SIZE_SD_FACTOR = 1.7
-"""How much less certain a size is if the other views of its fruitlet could not size it.
+"""How much less certain a size is if the visit's other views did not size its fruitlet.
 
 Its outline is then often wrong as a whole. This is the likeliest factor on 42 rendered sizes.
 """
@@ -82,12 +82,15 @@ class SizeRule(StrEnum):
     """The largest size, as in the paper."""
 
 
-def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN) -> Sighting:
+def combine_views(
+    views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN, missed_count: int = 0
+) -> Sighting:
     """Combine a fruitlet's sizes in one visit's views into one sighting.
 
     If no view has a size, the fruitlet counts as seen. `rule` chooses the largest size, or the
     inverse-variance weighted mean without outliers. The mean's standard deviation allows for the
     error that the views share, and grows if they disagree by more than their own errors explain.
+    `missed_count` is the number of further views that did not detect the fruitlet.
     """
     views = list(views)
     sized = [size for size in views if size.diameter_mm is not None]
@@ -95,7 +98,7 @@ def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN)
         return Sighting(Presence.SEEN)
     if rule is SizeRule.LARGER or len(sized) == 1:
         largest = max(sized, key=attrgetter("diameter_mm"))
-        factor = LONE_SIZE_SD_FACTOR if len(sized) == 1 < len(views) else 1.0
+        factor = LONE_SIZE_SD_FACTOR if len(sized) == 1 < len(views) + missed_count else 1.0
         sd_mm = largest.sd_mm and factor * largest.sd_mm
         return Sighting(Presence.SIZED, largest.diameter_mm, sd_mm=sd_mm)
     sizes, sds = np.array([(size.diameter_mm, size.sd_mm or math.nan) for size in sized]).T

@@ -118,6 +118,18 @@ def test_standard_deviation_allows_for_shared_error_and_disagreement() -> None:
 
 
 @pytest.mark.parametrize(
+    ("elsewhere", "sd_mm"),
+    [([], 0.3), ([ring((9, 8, 7.5))], 0.51), ([ring((9, 8, 7.5, None))], 0.51)],
+    ids=["only photo", "not detected", "not sized"],
+)
+def test_size_that_no_other_photo_confirms_is_less_certain(elsewhere, sd_mm: float) -> None:
+    front = made_view("front", [replace(each, sd_mm=0.3) for each in ring((9, 8, 7.5, 8.5))])
+    others = (made_view("side", spheres, Pose(orbit_deg=20)) for spheres in elsewhere)
+    rows = list_fruitlets(track_fruitlets([made_visit(0, front, *others)]), FIRST_DAY).fruitlets
+    assert [row.sd_mm for row in rows if row.diameter_mm == 8.5] == [pytest.approx(sd_mm)]
+
+
+@pytest.mark.parametrize(
     ("method", "rule", "size_mm"),
     [
         (Association.GEOMETRY, None, 8.1),

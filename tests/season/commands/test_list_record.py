@@ -48,8 +48,8 @@ def change_tracker(monkeypatch: pytest.MonkeyPatch) -> None:
     """Stand for an upgrade, after which each size would be 1 mm larger and no link be made."""
     measure = linking.combine_views
 
-    def measure_larger(views, rule):
-        size = measure(views, rule)
+    def measure_larger(*arguments):
+        size = measure(*arguments)
         return replace(size, diameter_mm=size.diameter_mm + 1)
 
     monkeypatch.setattr(linking, "combine_views", measure_larger)
