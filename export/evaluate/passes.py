@@ -115,7 +115,7 @@ def evaluate_passes(
 
     Args:
         seed: The seed of a block for the flash rig. The app was tuned on 101, 721, 722, 1091,
-            1092, 1201, 1202, 1301, 1302, 5311, 5312, 6311 and 6312.
+            1092, 1201, 1202, 1301, 1302, 5311, 5312, 6311, 6312, 6411 and 6412.
         daylight_seed: Also walk a block of this seed with a ZED Mini, and score the operators on
             both blocks together.
         clusters: The number of clusters in each block.
