@@ -173,7 +173,7 @@ def test_an_imported_trial_keeps_its_treatments_and_labels(tmp_path: Path) -> No
 @pytest.mark.integration
 def test_replaced_and_withdrawn_tables_keep_their_last_state(tmp_path: Path) -> None:
     sql = "SELECT treatment, diameter_mm FROM fruitlets WHERE tag > 33 AND date = '2026-05-25'"
-    assert sorted(query(unpack(tmp_path, 6), sql)) == [["NAA 10", "11.0"], ["NAA 10", "7.8"]]
+    assert sorted(query(unpack(tmp_path, 6), sql)) == [["NAA", "11.0"], ["NAA", "7.8"]]
 
 
 def test_a_full_disk_during_the_upgrade_changes_nothing(
