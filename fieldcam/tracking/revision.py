@@ -45,3 +45,21 @@ def revise_members(first: ScanInput, second: ScanInput) -> StoredList | None:
     # Without their pixels, these only reserve their numbers, and rule no fruit out.
     removed = tuple(StoredRow(row.number) for row in listed.values())
     return replace(first.stored, rows=tuple(rows), removed=removed)
+
+
+def drop_removed_additions(
+    first: StoredList, revised: StoredList, second: StoredList
+) -> StoredList | None:
+    """Return a draft of a revised list without the added fruit that a person has since removed.
+
+    Only the second visit spoke for such a fruit. If it stayed, it would count as fallen.
+
+    Returns:
+        The draft, or None if the `second` list has removed none of those.
+    """
+    added = {row.number for row in revised.rows} - {row.number for row in first.rows}
+    dropped = [row.link.number for row in second.removed if row.link and row.link.number in added]
+    if not dropped:
+        return None
+    rows = tuple(row for row in revised.rows if row.number not in dropped)
+    return replace(revised, rows=rows, removed=(*revised.removed, *map(StoredRow, dropped)))

@@ -22,7 +22,7 @@ from fieldcam.tracking.listing import list_fruitlets, select_known
 from fieldcam.tracking.outcomes import review_list
 from fieldcam.tracking.proposal import Proposal
 from fieldcam.tracking.reconstruction import Reconstruction
-from fieldcam.tracking.revision import revise_members
+from fieldcam.tracking.revision import drop_removed_additions, revise_members
 from fieldcam.tracking.sheets import add_sheet
 from fieldcam.tracking.tracks import Association, ScanInput, SizeRule
 from fieldcam.types import DetectionRef, Presence
@@ -116,12 +116,17 @@ def _propose_with_revision(
     revision = scan.stored.revision
     is_new = scan.stored.measured_on is None and not scan.is_touched
     if is_new and not (first.is_touched or first.has_counted_fruit):
-        if (draft := revise_members(first, scan)) is None:
-            return None
+        revision = None
+        draft = revise_members(first, scan)
+    elif revision is not None and revision.day == first.day and revision.applies_to(first.stored):
+        draft = drop_removed_additions(first.stored, revision.stored, scan.stored)
+    else:
+        return None
+    if draft is not None:
         revised, _ = _propose(dataclasses.replace(first, stored=draft), [], False, rule)
         review = replace(revised.review, unaided=len(revised.rows))
         revision = Revision(first.day, replace(revised, review=review))
-    if revision is None or revision.day != first.day or not revision.applies_to(first.stored):
+    if revision is None:
         return None
     first = dataclasses.replace(first, stored=revision.stored)
     joined, same_cluster = _propose(scan, [first], was_bare, rule)

@@ -100,6 +100,17 @@ def test_edit_of_either_list_starts_from_the_revision():
         assert not second.needs_check
 
 
+@pytest.mark.parametrize(("removed", "kept", "fallen"), [(5, 4, []), (4, 5, [4])])
+def test_fruit_removed_later_leaves_the_first_list_only_if_revised_in(removed, kept, fallen):
+    scans = scan_twice(LEFT_OUT)
+    editable = edit_last(*scans)
+    confirmed = editable.exclude(editable.listed.find(removed)).confirm(is_at_tree=True)
+    first, second = (confirmed.select(scan.day).listed for scan in scans)
+    assert (first.present, first.unaided, len(list_rated(second))) == (kept, kept, 4)
+    assert [row.number for row in second.fruitlets if not row.is_present] == fallen
+    assert not second.needs_check and second.next_number == 6
+
+
 def test_revision_is_stored_shown_and_taken_back_by_an_edit(tmp_path, monkeypatch):
     with small_store(tmp_path) as store:
         block = store.ensure_block(events.BlockCreated("North"))
