@@ -231,8 +231,7 @@ class Reconstruction:
         """
         if landmark.is_manual:
             return 0
-        showing = {observation.view for observation in landmark.observations}
-        return sum(view.part is None and view not in showing for view in self.poses)
+        return sum(view.part is None for view in self._select_views_without(landmark))
 
     def expand_target(self, known_members: Collection[Landmark]) -> list[Landmark]:
         """Return the landmarks of the tagged cluster, given some that are known to belong to it."""
@@ -312,10 +311,13 @@ class Reconstruction:
             viewing_rays=np.array(viewing_rays),
         )
 
+    def _select_views_without(self, landmark: Landmark) -> dict[View, Pose]:
+        showing = {observation.view for observation in landmark.observations}
+        return {view: pose for view, pose in self.poses.items() if view not in showing}
+
     def _estimate_miss(self, landmark: Landmark) -> float:
         """Return the probability that the views which lack a landmark would miss a fruit there."""
-        showing = {observation.view for observation in landmark.observations}
-        others = {view: pose for view, pose in self.poses.items() if view not in showing}
+        others = self._select_views_without(landmark)
         size_mm = landmark.diameter_mm
         # The clearance exceeds the radius, so that the object does not occlude itself.
         (probability,) = estimate_miss_probability(

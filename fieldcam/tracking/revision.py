@@ -52,7 +52,7 @@ def drop_removed_additions(
 ) -> StoredList | None:
     """Return a draft of a revised list without the added fruit that a person has since removed.
 
-    Only the second visit spoke for such a fruit. If it stayed, it would count as fallen.
+    The second visit was the only evidence for such a fruit. If kept, it would count as fallen.
 
     Returns:
         The draft, or None if the `second` list has removed none of those.
