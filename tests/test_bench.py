@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from benchmarks.camera_walk import APP_CPU, LIST, Driver, Loop, compare_loops
+from benchmarks.camera_walk import APP_CPU, LAST_VIEW, LIST, Driver, Loop, compare_loops
 from benchmarks.checkouts import CURRENT, ROOT, Checkout, extract_commit, measure_by_turns
 from benchmarks.demo_walk import MEMORY, MEMORY_GROWTH, summarize_memory
 from benchmarks.figures import Figure, Outcome, Run
@@ -27,7 +27,7 @@ def test_medians_are_compared(values: list[float], has_passed: bool) -> None:
     assert Outcome(VERDICT, values, [0.2, 1.0, 9.0]).has_passed is has_passed
 
 
-@pytest.mark.parametrize(("figure", "has_passed"), [(LIST, False), (APP_CPU, True)])
+@pytest.mark.parametrize(("figure", "has_passed"), [(LAST_VIEW, False), (APP_CPU, True)])
 def test_only_explanatory_figures_may_double(figure: Figure, has_passed: bool) -> None:
     loop, base_loop = (Loop({figure: time_s}, True, [0.05, 0.05]) for time_s in (2.0, 1.0))
     outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop])
@@ -35,12 +35,10 @@ def test_only_explanatory_figures_may_double(figure: Figure, has_passed: bool) -
 
 
 @pytest.mark.parametrize("base_s", [-0.4, 0.0])
-@pytest.mark.parametrize(("list_s", "has_passed"), [(-0.4, True), (0.1, False)])
-def test_list_before_the_end_of_the_loop_needs_no_ratio(
-    base_s: float, list_s: float, has_passed: bool
-) -> None:
-    outcome = Outcome(LIST, [list_s], [base_s])
-    assert outcome.has_passed is has_passed
+def test_list_at_the_end_of_the_loop_has_no_ratio(base_s: float) -> None:
+    loop, base_loop = (Loop({LIST: time_s}, True, [0.05, 0.05]) for time_s in (0.01, base_s))
+    outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop])
+    assert outcome.has_passed
     assert "ratio" not in outcome.format_line()
 
 

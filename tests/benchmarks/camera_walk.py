@@ -52,12 +52,16 @@ WORKER_CPU = Figure("CPU time of the analysis worker per view")
 APP_CPU = Figure("CPU time of the other processes during a loop")
 EMULATOR_CPU = Figure("CPU time of the emulator during a loop")
 LIST = Figure("end of the loop to its list", goal=0.5)
+LAST_VIEW = Figure("last view to the list")
 KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
 BROKEN = Figure("loops that are not one complete pass of eight views", "%", 1, limit=100 * 2 / 36)
 PICTURE = Figure("time between live pictures", "ms", limit=250)
 BROKEN_PLAIN = Figure("such loops in a plain terminal", "%", limit=0)
-UNLIMITED = APP_CPU, EMULATOR_CPU
-"""These grow with the number of previews, and only explain the other figures."""
+UNLIMITED = APP_CPU, EMULATOR_CPU, LIST
+"""The CPU times grow with the number of previews, and only explain the other figures.
+
+A list can be ready before the hand stops, so that delay is near zero, and its ratio means nothing.
+"""
 TERMINAL_VARIABLES = {"COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
 MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
 
@@ -198,6 +202,7 @@ class Operator:
             APP_CPU: at_end[APP_CPU] - at_start[APP_CPU],
             EMULATOR_CPU: at_end[EMULATOR_CPU] - at_start[EMULATOR_CPU],
             LIST: listed_s - end_s,
+            LAST_VIEW: listed_s - views_s[-1],
         }
         is_whole = len(ends) == 1 and ends[0]["is_complete"] and ends[0]["views"] >= MIN_VIEWS
         during_pass_s = [delay for at_s, delay in key_delays_s.items() if at_s <= ends[-1]["at_s"]]

@@ -37,10 +37,8 @@ class Outcome:
     def has_passed(self) -> bool:
         """Whether the median is within the fixed limit, and within `max_ratio` of the base's."""
         limit = self.figure.limit
-        if self.base_values:
-            # A fast computer has the list before the hand stops, so that its delay is negative.
-            base = max(median(self.base_values), 0.0)
-            limit = min(limit, self.max_ratio * base)
+        if self.base_values and math.isfinite(self.max_ratio):
+            limit = min(limit, self.max_ratio * median(self.base_values))
         return median(self.values) <= limit
 
     def format_line(self) -> str:
