@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from benchmarks import camera_walk
 from benchmarks.camera_walk import APP_CPU, LAST_VIEW, LIST, Driver, Loop, compare_loops
 from benchmarks.checkouts import CURRENT, ROOT, Checkout, extract_commit, measure_by_turns
 from benchmarks.demo_walk import MEMORY, MEMORY_GROWTH, summarize_memory
@@ -40,6 +41,20 @@ def test_list_at_the_end_of_the_loop_has_no_ratio(base_s: float) -> None:
     outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop])
     assert outcome.has_passed
     assert "ratio" not in outcome.format_line()
+
+
+@pytest.mark.parametrize(
+    ("rounds_s", "has_passed"), [([1.1], True), ([1.3, 1.0], True), ([1.5, 1.1, 1.3], False)]
+)
+def test_failed_walk_is_judged_with_further_rounds(rounds_s, has_passed, monkeypatch) -> None:
+    def run_by_turns(walk, base, run_count):
+        loops = [Loop({LAST_VIEW: s}, True, [0.05, 0.05], 200) for s in (unused_s.pop(0), 1.0)]
+        return [[loops[:1], loops[:1]]], [[loops[1:]]]
+
+    unused_s = list(rounds_s)
+    monkeypatch.setattr(camera_walk, "run_by_turns", run_by_turns)
+    outcome, *_ = camera_walk.compare_with(CURRENT, 1, [Driver.RIG])
+    assert (outcome.values, outcome.has_passed) == (rounds_s, has_passed)
 
 
 def test_fixed_limit_holds_whatever_the_base_does() -> None:

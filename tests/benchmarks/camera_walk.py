@@ -9,7 +9,7 @@ import math
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import partial
 from pathlib import Path
@@ -62,6 +62,7 @@ UNLIMITED = APP_CPU, EMULATOR_CPU, LIST
 
 A list can be ready before the hand stops, so that delay is near zero, and its ratio means nothing.
 """
+MAX_ROUNDS = 3
 TERMINAL_VARIABLES = {"COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
 MIN_VIEWS, KEY_EVERY_S, LOST_KEY_S, AIMING_S, PATIENCE_S = 8, 0.4, 3.0, 10.0, 120.0
 
@@ -75,6 +76,15 @@ class Loop:
     key_delays_s: list[float]
     picture_ms: float = math.inf
     """The mean time between the live pictures that were sent to the terminal."""
+
+
+@dataclass(slots=True)
+class Walks:
+    """One camera's loops: this checkout's with and without sixel, and the base's with it."""
+
+    sixel: list[Loop] = field(default_factory=list)
+    plain: list[Loop] = field(default_factory=list)
+    base: list[Loop] = field(default_factory=list)
 
 
 class Hand:
@@ -259,28 +269,52 @@ def compare_loops(name: str, loops: list[Loop], base_loops: list[Loop]) -> Itera
         yield replace(outcome, figure=named, max_ratio=max_ratio)
 
 
-def compare_with(base: Checkout, run_count: int, drivers: Sequence[Driver]) -> Iterator[Outcome]:
-    """Walk with each camera, with the base and with this checkout by turns."""
+def compare_styles(driver: Driver, walks: Walks) -> Iterator[Outcome]:
+    """Yield the figures of one camera in both kinds of terminal."""
+    yield from compare_loops(driver, walks.sixel, walks.base)
+    yield from compare_loops(f"{driver}, plain", walks.plain, walks.base)
+    picture = replace(PICTURE, name=f"{driver}, plain: {PICTURE.name}")
+    yield Outcome(picture, [loop.picture_ms for loop in walks.plain])
 
-    def walk_with_each_style(driver: Driver, checkout: Checkout) -> list[list[Loop]]:
+
+def walk_by_turns(driver: Driver, base: Checkout, run_count: int) -> Walks:
+    """Walk with one camera, with the base and with this checkout by turns.
+
+    A longest gap or a 95th percentile of a dozen loops can be 30% off by chance. While a figure
+    fails, more rounds are therefore walked, and the loops of all rounds count.
+    """
+
+    def walk_with_each_style(checkout: Checkout) -> list[list[Loop]]:
         styles = [ImageStyle.SIXEL] if checkout is base else [ImageStyle.SIXEL, ImageStyle.BLOCKS]
         return [walk_block(driver, checkout, style) for style in styles]
 
+    walks = Walks()
+    for _ in range(MAX_ROUNDS):
+        runs, base_runs = run_by_turns(walk_with_each_style, base, run_count)
+        for (sixel, plain), (base_loops,) in zip(runs, base_runs, strict=True):
+            walks.sixel += sixel
+            walks.plain += plain
+            walks.base += base_loops
+        failed = [outcome for outcome in compare_styles(driver, walks) if not outcome.has_passed]
+        if not failed:
+            break
+        for outcome in failed:
+            sys.stderr.write(f"After {len(walks.base)} loops: {outcome.format_line()}\n")
+    return walks
+
+
+def compare_with(base: Checkout, run_count: int, drivers: Sequence[Driver]) -> Iterator[Outcome]:
+    """Yield the figures of each camera, and then the share of broken loops of all."""
     all_sixel = []
     all_plain = []
     for driver in drivers:
-        runs, base_runs = run_by_turns(partial(walk_with_each_style, driver), base, run_count)
-        base_loops = [loop for (loops,) in base_runs for loop in loops]
-        sixel = [loop for loops, _ in runs for loop in loops]
-        plain = [loop for _, loops in runs for loop in loops]
-        yield from compare_loops(driver, sixel, base_loops)
-        yield from compare_loops(f"{driver}, plain", plain, base_loops)
-        picture = replace(PICTURE, name=f"{driver}, plain: {PICTURE.name}")
-        yield Outcome(picture, [loop.picture_ms for loop in plain])
-        whole = [sum(loop.is_whole for loop in loops) for loops in (sixel, plain, base_loops)]
-        sys.stderr.write(f"{driver}: of {len(sixel)} loops, these are whole: {whole}")
+        walks = walk_by_turns(driver, base, run_count)
+        yield from compare_styles(driver, walks)
+        kinds = walks.sixel, walks.plain, walks.base
+        whole = [sum(loop.is_whole for loop in loops) for loops in kinds]
+        sys.stderr.write(f"{driver}: of {len(walks.sixel)} loops, these are whole: {whole}")
         sys.stderr.write(" with sixel, in a plain terminal, and in the base.\n")
-        all_sixel += sixel
-        all_plain += plain
+        all_sixel += walks.sixel
+        all_plain += walks.plain
     for figure, loops in (BROKEN, all_sixel), (BROKEN_PLAIN, all_plain):
         yield Outcome(figure, [100 * sum(not loop.is_whole for loop in loops) / len(loops)])
