@@ -26,6 +26,11 @@ def test_neighbor_is_not_taken_for_a_cluster_that_lost_its_fruit() -> None:
     assert not any(check_season(141026).errors.values())
 
 
+def test_neighbor_is_not_revised_into_a_cluster_that_lost_its_fruit() -> None:
+    """On its second visit, tag 33 shows only two neighbors that its first list rightly lacks."""
+    assert not any(check_season(9419).errors.values())
+
+
 @pytest.mark.integration
 def test_the_command_runs_a_season_in_a_worker() -> None:
     command = [sys.executable, "-m", "seasons", "0", "--processes", "1"]

@@ -33,8 +33,11 @@ def revise_members(first: ScanInput, second: ScanInput) -> StoredList | None:
     membership, members = before.weigh_members(second_visit)
 
     listed = {before.find_landmark(set(row.refs)): row for row in first.stored.rows}
-    # If no fruit stays, the visits disagree about the whole cluster, which a person must settle.
-    if listed.keys() == set(members) or listed.keys().isdisjoint(members):
+    found_again = dict(zip(before.landmarks, matches.sum(axis=1), strict=True))
+    # Unless some listed fruit is seen again and stays, the second visit may show only a neighbor,
+    # which a person must settle.
+    is_continued = any(kept in listed and found_again[kept] > 0.5 for kept in members)
+    if listed.keys() == set(members) or not is_continued:
         return None
     numbers = count(first.stored.last_number + 1)
     rows = []
