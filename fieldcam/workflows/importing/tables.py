@@ -89,19 +89,23 @@ def _store_block(
     days = {day for table in tables for day in table.observed.visits}
     block = store.ensure_block(events.BlockCreated(name))
     before = store.load_season(block)
-    visits = {day: visit.ids[0] for day, visit in before.visits.items()}
-
-    def ensure_visit(day: date) -> EntryId:
-        if day not in visits:
-            visits[day] = store.append(events.VisitStarted(block, day, is_imported=True))
-        return visits[day]
-
     places = {
         (identify_tree(table.observed.get_tree(tag_id)), table.observed.get_cluster(tag_id), day)
         for table in tables
         for tag_id, day in {(cell.cluster, cell.day) for cell in table.cells}
     }
     earlier = _find_imports(store, before, file, places)
+    visits = {day: visit.ids[0] for day, visit in before.visits.items()}
+    if earlier:
+        # The laptop that imported the file knows only its own part of a shared block.
+        block = earlier[-1].event.block
+        visits = _list_known_visits(store, before, earlier, block)
+
+    def ensure_visit(day: date) -> EntryId:
+        if day not in visits:
+            visits[day] = store.append(events.VisitStarted(block, day, is_imported=True))
+        return visits[day]
+
     head = events.TableImported(
         block,
         file,
@@ -126,6 +130,23 @@ def _store_block(
     if rest.block.season != (year := min(days | rest.visits.keys()).year):
         store.append(*(events.BlockDated(member, year) for member in rest.block.members))
     return compare_table(stored, earlier, before, store.load_season(block))
+
+
+def _list_known_visits(
+    store: Store, season: Season, earlier: Sequence[Table], block: EntryId
+) -> dict[date, EntryId]:
+    """Return the visits in one part of a block that `earlier` uses, or else this computer began."""
+    own = (
+        entry.id
+        for entry in season.entries
+        if entry.device in store.own_devices and isinstance(entry.command, events.VisitStarted)
+    )
+    used = (sheet.visit for table in earlier for k in table.event.clusters for sheet in k.sheets)
+    visits: dict[date, EntryId] = {}
+    for visit in dict.fromkeys((*used, *own)):
+        if visit in season.days and store.find_block_of(visit) == block:
+            visits.setdefault(season.days[visit], visit)
+    return visits
 
 
 def _keep_options(

@@ -26,6 +26,8 @@ from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.storage.journal import events
 from fieldcam.storage.store.store import open_store
 from fieldcam.storage.store.tables import update_tables
+from fieldcam.storage.sync.pull import pull_remote
+from fieldcam.storage.sync.remotes import open_remote
 from fieldcam.tracking import tracker
 from fieldcam.types import Setting
 from fieldcam.workflows.importing.tables import import_table, withdraw_table
@@ -577,6 +579,35 @@ def test_importing_again_restores_the_trees_that_format_5_lost(
         store(farm.office if is_at_office else crew, f"{tree}.csv", sizes[tree], replaces=True)
     farm.sync()
     assert read_sizes(farm.office) == sizes["1"] | sizes["2"]
+
+
+@pytest.mark.parametrize("is_block_from_office", [False, True])
+def test_table_replaced_at_the_office_returns_to_its_laptop(
+    farm: Farm, is_block_from_office: bool
+) -> None:
+    def fetch_only_from_office() -> None:
+        farm.office.send(farm.stick)
+        for crew in crews.values():
+            with crew.opened() as opened:
+                pull_remote(opened, open_remote(str(farm.stick)), farm.office.device.__eq__)
+
+    crews = {"1": farm.ann, "2": farm.bob}
+    if is_block_from_office:
+        with farm.office.opened() as opened:
+            opened.ensure_block(events.BlockCreated("Gala"))
+        fetch_only_from_office()
+    for tree, crew in crews.items():
+        store(crew, f"{tree}.csv", make_sizes("mistyped", tree, days=DAYS[:1]))
+        crew.send(farm.stick)
+    farm.office.ingest(farm.stick)
+    for attempt in "corrected", "corrected again":
+        sizes = {tree: make_sizes(attempt, tree) for tree in crews}
+        for tree in crews:
+            store(farm.office, f"{tree}.csv", sizes[tree], replaces=True)
+        fetch_only_from_office()
+        assert read_sizes(farm.office) == sizes["1"] | sizes["2"]
+        for tree, crew in crews.items():
+            assert sizes[tree].items() <= read_sizes(crew).items()
 
 
 def test_each_date_is_tracked_once(laptop: Laptop, monkeypatch: pytest.MonkeyPatch) -> None:
