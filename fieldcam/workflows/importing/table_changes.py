@@ -57,10 +57,13 @@ def compare_table(
                 result.overrides.append(f"{change} (was from {source.file})")
             else:
                 result.changes.append(change)
+    # A cluster's made-up tag can change, so a row is missing only if its place is.
+    values = {place: _format_value(row) for _, place, row in _iter_rows(table, after)}
     for earlier in replaced:
         for key, place, row in _iter_rows(earlier.event, before):
-            if key in own and not row.is_blank:
-                result.changes.append(f"{place}: {_format_value(row)}, now missing")
+            was, now = _format_value(row), values.get(place, "missing")
+            if key in own and not row.is_blank and now != was:
+                result.changes.append(f"{place}: {was}, now {now}")
     if any(earlier.event.answers not in ((), table.answers) for earlier in replaced):
         result.changes.append("the answers to --blank and --skipped, now different or missing")
     own_tags = {tag_id for earlier in replaced for tag_id in earlier.event.tag_ids}

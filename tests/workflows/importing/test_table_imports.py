@@ -576,7 +576,7 @@ def test_importing_again_restores_the_trees_that_format_5_lost(
     farm.office.ingest(farm.stick)
     assert read_sizes(farm.office) in sizes.values()
     for tree, crew in crews.items():
-        store(farm.office if is_at_office else crew, f"{tree}.csv", sizes[tree], replaces=True)
+        store(farm.office if is_at_office else crew, f"{tree}.csv", sizes[tree])
     farm.sync()
     assert read_sizes(farm.office) == sizes["1"] | sizes["2"]
 
