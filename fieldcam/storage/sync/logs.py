@@ -142,7 +142,10 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
         raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
     header = _parse_header(content)
     if header.form > LOG_FORMAT:
-        raise InvalidLogError("it was written by a newer version of fieldcam; update fieldcam here")
+        # A receipt carries this to the laptop, where "here" would be the wrong computer.
+        raise InvalidLogError(
+            "it was written by a newer version of fieldcam; update the computer that receives it"
+        )
     if header.data is not data:
         raise InvalidLogError(
             f"it is {header.data} data, which cannot be mixed with {data} data and needs another"
