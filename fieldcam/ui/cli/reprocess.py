@@ -375,7 +375,7 @@ def _format_lists(changes: Sequence[ListChange], verb: str) -> Iterator[str]:
         return
     ranked = sorted(changes, key=lambda k: (not k.changes_counts, -(k.largest_change_mm or 0)))
     rows: list[tuple[str, ...]] = [
-        ("block", "date", "tag", "fruitlets", "sizes", "rates", "largest mm")
+        ("block", "date", "tag", "fruitlets", "sizes", "rates", "largest change, mm")
     ]
     for change in ranked[:SHOWN_LISTS]:
         both = [(k.fruitlets, len(k.sizes_mm), k.rates) for k in (change.before, change.after)]
