@@ -38,7 +38,9 @@ def test_openvino_gives_the_sizes_of_the_cpu(tmp_path: Path) -> None:
             check=True,
         )
         result = json.loads(done.stdout)
-        sizes_mm[provider] = [fruitlet["diameter_mm"] for fruitlet in result["fruitlets"]]
+        # Only the cluster must agree. A faint detection beside it can fall below its threshold.
+        cluster = (fruitlet for fruitlet in result["fruitlets"] if fruitlet["in_target"])
+        sizes_mm[provider] = [fruitlet["diameter_mm"] for fruitlet in cluster]
         for network, used in result["providers"].items():
             has_fallen_back = provider != "CPU" and used == CPU
             assert (f"The {network} network" in done.stderr) is has_fallen_back
