@@ -35,7 +35,9 @@ def compare_table(
     """Compare a table with its `replaced` imports, and with the block before it was stored."""
     result = TableImport(before.block.label)
     own = {key: row for k in replaced for key, _, row in _iter_rows(k.event, before)}
+    rows_by_place = {}
     for key, place, row in _iter_rows(table, after):
+        rows_by_place[place] = row
         tag_id, day, number = key
         own.pop(key, None)
         scan = before.get_scan(tag_id, day)
@@ -58,12 +60,12 @@ def compare_table(
             else:
                 result.changes.append(change)
     # A cluster's made-up tag can change, so a row is missing only if its place is.
-    values = {place: _format_value(row) for _, place, row in _iter_rows(table, after)}
     for earlier in replaced:
         for key, place, row in _iter_rows(earlier.event, before):
-            was, now = _format_value(row), values.get(place, "missing")
-            if key in own and not row.is_blank and now != was:
-                result.changes.append(f"{place}: {was}, now {now}")
+            if key in own and not row.is_blank:
+                now = _format_value(rows_by_place[place]) if place in rows_by_place else "missing"
+                if now != (was := _format_value(row)):
+                    result.changes.append(f"{place}: {was}, now {now}")
     if any(earlier.event.answers not in ((), table.answers) for earlier in replaced):
         result.changes.append("the answers to --blank and --skipped, now different or missing")
     own_tags = {tag_id for earlier in replaced for tag_id in earlier.event.tag_ids}
