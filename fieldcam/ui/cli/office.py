@@ -128,7 +128,7 @@ def _print_status(path: Path, *, as_json: bool) -> None:
             "If two crews gave one tag to two clusters, their sizes are mixed, and one crew's may"
             " hide the other's. `fieldcam block split` separates the crews' work if each created"
             " the block. Otherwise, give one cluster a new tag, and measure both again. If the tags"
-            " are from tables that fieldcam 0.12.0 imported, only import those again."
+            " are from tables that fieldcam 0.12.0 imported, import those tables again instead."
         )
     statuses = [_status_to_dict(status) for status in devices]
     emit_either(as_json, {"fingerprint": own, "devices": statuses, "conflicts": conflicts}, lines)

@@ -135,7 +135,11 @@ def _store_block(
 def _list_known_visits(
     store: Store, season: Season, earlier: Sequence[Table], block: EntryId
 ) -> dict[date, EntryId]:
-    """Return the visits in one part of a block that `earlier` uses, or else this computer began."""
+    """Return the visits, by day, that the laptop which imported the `earlier` tables will have.
+
+    Those are the tables' own visits, or else ones that this computer began. All belong to `block`,
+    which is that laptop's part of a shared block.
+    """
     own = (
         entry.id
         for entry in season.entries
