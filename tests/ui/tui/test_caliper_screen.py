@@ -17,7 +17,7 @@ from fieldcam.season.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.season.commands.state import WalkState
 from fieldcam.season.commands.visit import OpenVisit
 from fieldcam.types import Answer
-from fieldcam.ui.tui.widgets.basic import Table
+from fieldcam.ui.tui.widgets.table import Table
 
 pytestmark = pytest.mark.integration
 

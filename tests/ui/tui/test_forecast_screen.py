@@ -29,7 +29,7 @@ from fieldcam.storage.journal.events import Analyzed, SettingChanged, Sprayed
 from fieldcam.tracking.tracker import propose_list
 from fieldcam.types import DataKind, Setting
 from fieldcam.ui.tui.screens.forecast_screen import BaseForecastScreen
-from fieldcam.ui.tui.widgets.basic import Table
+from fieldcam.ui.tui.widgets.table import Table, split_cell
 
 pytestmark = pytest.mark.integration
 
@@ -127,7 +127,7 @@ def test_trees_are_shown_after_an_early_layout(
         await driven.send(grown.state)
         await driven.press("g")
         table = driven.app.screen.query_one("#by-tree", Table)
-        assert table.size.height == table.row_count + 1 > 1
+        assert table.size.height == len(table.rows) + 1 > 1
 
     drive(LARGE, script)
 
@@ -202,14 +202,18 @@ def test_only_changed_clusters_are_tracked_again(grown: Grown) -> None:
     drive(SMALL, script)
 
 
+def read_row(table, index):
+    return [split_cell(cell)[0][0] for cell in table.rows[index]]
+
+
 def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
         await driven.press("g", "t", "down")
         listed = driven.app.screen.query_one("#clusters", Table)
-        assert not listed.show_horizontal_scrollbar and listed.row_count == 4
+        assert not listed.show_horizontal_scrollbar and len(listed.rows) == 4
         await driven.press("enter")
-        assert driven.title == "Check" and f"Tag {listed.get_row_at(1)[0]} " in driven.text
+        assert driven.title == "Check" and f"Tag {read_row(listed, 1)[0]} " in driven.text
         await driven.press("escape")
         assert driven.title == "Forecast" and listed.cursor_row == 1
 
@@ -269,7 +273,7 @@ def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
         await driven.press("g", "equals_sign", "down")
         listed = driven.app.screen.query_one("#clusters", Table)
         assert "Uncertain matches" in driven.text and not listed.show_horizontal_scrollbar
-        tag, _, fruitlet, *_ = map(str, listed.get_row_at(1))
+        tag, _, fruitlet, *_ = read_row(listed, 1)
         await driven.press("enter")
         assert f"Tag {tag} " in driven.text and driven.read("#headline") == f"? NUMBER {fruitlet}"
         await driven.press("n")  # The list is confirmed.

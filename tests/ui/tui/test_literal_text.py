@@ -9,7 +9,8 @@ from textual.widgets import Label, OptionList, Static
 
 from fieldcam.ui.terminal.base_app import BaseApp
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
-from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, Table, set_titles, titled
+from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, set_titles, titled
+from fieldcam.ui.tui.widgets.table import Table
 
 
 @pytest.mark.parametrize("name", ["tag 8 [retake].mov", "Gala [row=3 tag=8].mov", "[/] a\\[b]"])

@@ -8,7 +8,8 @@ from textual.containers import VerticalScroll
 from fieldcam.season.queries.history import ClusterHistory
 from fieldcam.ui.tui.dialogs.basic import PromptDialog
 from fieldcam.ui.tui.text.history import DAY_HEADINGS, format_correction, format_day_row
-from fieldcam.ui.tui.widgets.basic import PlainText, Table
+from fieldcam.ui.tui.widgets.basic import PlainText
+from fieldcam.ui.tui.widgets.table import Table
 
 
 class HistoryDialog(PromptDialog[None]):

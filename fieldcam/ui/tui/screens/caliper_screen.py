@@ -22,8 +22,9 @@ from fieldcam.ui.terminal.readings import TERMINATORS, parse_reading
 from fieldcam.ui.tui.dialogs.basic import Field, FormDialog
 from fieldcam.ui.tui.screens.base import RoutePage
 from fieldcam.ui.tui.text.calipers import HEADINGS, build_caliper_band, format_sheet_row
-from fieldcam.ui.tui.widgets.basic import BandPanel, BigButton, PlainText, Table, titled
+from fieldcam.ui.tui.widgets.basic import BandPanel, BigButton, PlainText, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
+from fieldcam.ui.tui.widgets.table import Table
 from fieldcam.ui.views.band import Tone
 from fieldcam.ui.views.notices import Notice
 from fieldcam.ui.views.sketch import sketch_photo

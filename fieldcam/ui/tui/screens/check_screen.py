@@ -23,9 +23,10 @@ from fieldcam.ui.tui.dialogs.history import HistoryDialog
 from fieldcam.ui.tui.dialogs.walk import WalkQuestion, ask_for_count
 from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.screens.tasks import Chosen
-from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, TopBar
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, TopBar
 from fieldcam.ui.tui.widgets.check import MAX_BUTTONS, CheckPanel
 from fieldcam.ui.tui.widgets.pictures import Picture
+from fieldcam.ui.tui.widgets.table import Table
 from fieldcam.ui.views.band import KEYS
 from fieldcam.ui.views.check.list_check import ListCheck
 from fieldcam.ui.views.check.view import Action, CheckView, Control

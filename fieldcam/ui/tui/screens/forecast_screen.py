@@ -23,9 +23,10 @@ from fieldcam.ui.tui.screens.base import FullScreen, Page
 from fieldcam.ui.tui.text import forecast as text
 from fieldcam.ui.tui.text.forecast import list_answers
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, titled
 from fieldcam.ui.tui.widgets.gauge import CropGauge
 from fieldcam.ui.tui.widgets.histogram import RateHistogram
+from fieldcam.ui.tui.widgets.table import Table
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.workflows.walk.interface import Walk
 
@@ -122,7 +123,7 @@ class BaseForecastScreen(FullScreen):
         """Select the previous or next row of the details' list, or scroll the trees."""
         self.query_one("#by-tree", Table).scroll_relative(y=by, animate=False)
         table = self.query_one("#groups" if self.has_class("-trial") else "#clusters", Table)
-        table.select(max(table.cursor_row + by, 0))
+        table.select(table.cursor_row + by)
 
     def on_table_clicked(self, event: Table.Clicked) -> None:
         """Select the row that was clicked."""
@@ -319,7 +320,7 @@ class ForecastScreen(BaseForecastScreen, Page):
             self._show_result(self._trial)
             return
         table = self.query_one("#clusters", Table)
-        if self._summary is None or not self.has_class("-details") or not table.row_count:
+        if self._summary is None or not self.has_class("-details") or not table.rows:
             return
         if self._lists_matches:
             match = self._summary.uncertain_matches[table.cursor_row]

@@ -24,9 +24,10 @@ from fieldcam.types.videos import PHONE_NOTICE
 from fieldcam.ui.tui.dialogs.basic import ChoiceDialog, Field, FormDialog, YesNoDialog
 from fieldcam.ui.tui.screens.base import FullScreen
 from fieldcam.ui.tui.screens.tasks import Chosen, Task
-from fieldcam.ui.tui.widgets.basic import BandPanel, Cell, PlainText, Table, set_titles, titled
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
 from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.tui.widgets.table import Cell, Table
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.sketch import sketch_photo
 from fieldcam.workflows.importing.requests import (

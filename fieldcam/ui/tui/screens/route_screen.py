@@ -8,7 +8,6 @@ from itertools import groupby
 from statistics import mean
 from typing import ClassVar
 
-from rich.text import Text
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container, Horizontal, Vertical
@@ -26,18 +25,12 @@ from fieldcam.season.queries.history import BlockDay, LastScan, load_block_days,
 from fieldcam.types import ScanState, Stop
 from fieldcam.ui.terminal.keys import MENU_BINDING
 from fieldcam.ui.tui.screens.base import Page
-from fieldcam.ui.tui.widgets.basic import (
-    BandPanel,
-    Cell,
-    PlainText,
-    Table,
-    TopBar,
-    set_titles,
-    titled,
-)
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, TopBar, set_titles, titled
+from fieldcam.ui.tui.widgets.grid import Grid
 from fieldcam.ui.tui.widgets.pictures import Picture, create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
 from fieldcam.ui.tui.widgets.strip import StripSketch
+from fieldcam.ui.tui.widgets.table import Table
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.sketch import sketch_photo
 from fieldcam.ui.views.walk_text import build_end_band
@@ -52,7 +45,6 @@ SYMBOLS = {
 }
 RETAKE = "✗", "$error"
 CHECK = "?", "$warning"
-MAX_ROW_HEIGHT = 4
 NO_PHOTO = "This cluster has no photo yet."
 LEGEND = "✓ done  ? check  ● waiting  ○ to do  ✗ retake  - skipped  # count"
 COUNT_TODAY = "To enter a count, select a cluster with #, press C and then press #."
@@ -68,29 +60,6 @@ VISIT_HEADINGS = (
     "minutes",
     "s/cluster",
 )
-
-
-class Grid(Table, can_focus=True):
-    """A table in which the arrow keys select a cell, and whose cells grow to fill it."""
-
-    def on_resize(self) -> None:
-        """Fit the cells to the new size."""
-        self._refill()
-
-    def _refill(self) -> None:
-        headings, rows = self._content
-        width, height = self.content_size
-        room = width - max((len(row[0][0]) for row in rows), default=0) - 2 * len(headings) - 5
-        row_height = min(max((height - 1) // max(len(rows), 1), 1), MAX_ROW_HEIGHT)
-        self.cell_size = room // max(len(headings) - 1, 1), row_height
-        super()._refill()
-
-    def _to_text(self, cell: Cell, heading: str) -> Text:
-        width, height = self.cell_size
-        text = super()._to_text(cell, heading)
-        beside = text.plain.replace("\n ", "")
-        text.plain = beside if height == 1 and len(beside) <= width else text.plain
-        return text
 
 
 class RouteScreen(Page):
@@ -127,9 +96,6 @@ class RouteScreen(Page):
     def body(self) -> ComposeResult:
         """Yield the grid, the selected cluster and the visits."""
         grid = Grid("trees")
-        grid.cursor_type = "cell"
-        grid.show_cursor = True
-        grid.fixed_columns = 1
         grid.border_subtitle = LEGEND
         yield BandPanel()
         with Horizontal(id="findings"):
@@ -163,7 +129,7 @@ class RouteScreen(Page):
         is_adequate = today.is_adequate if today else {}
         to_count = _list_to_count(state)
         for row, stops in enumerate(trees):
-            cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
+            cells = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
                 symbol, color = _choose_symbol(stop, is_adequate.get(stop.tag_id), unchecked)
                 style = f"{color} bold" if stop.tag_id == state.tag_id else color
@@ -173,8 +139,8 @@ class RouteScreen(Page):
                     tally = "\n  bare"
                 name = f"{stop.tag_id}#" if stop.tag_id in to_count else str(stop.tag_id)
                 cells.append((f"{symbol} {name:<3}{tally}", style))
-            rows.append([*cells, *[""] * (longest - len(stops))])
-        grid.fill(["<tree", *["<"] * longest], rows)
+            rows.append([*cells, *[("", "")] * (longest - len(stops))])
+        grid.fill(rows)
         self.query_one(BandPanel).show(_build_band(state, self._unchecked, is_adequate))
         if is_first and self._tags:
             here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)

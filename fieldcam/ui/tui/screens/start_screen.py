@@ -36,7 +36,8 @@ from fieldcam.ui.tui.screens.spreadsheet_screen import SpreadsheetScreen
 from fieldcam.ui.tui.screens.sync_control import SyncControl
 from fieldcam.ui.tui.screens.tasks import Chosen, Task
 from fieldcam.ui.tui.text.start import STEP_KEYS, STEP_TEXTS, Step, choose_step, format_block_rows
-from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, Table, titled
+from fieldcam.ui.tui.widgets.basic import BandPanel, PlainText, titled
+from fieldcam.ui.tui.widgets.table import Table
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.notices import Notice
 from fieldcam.workflows.syncing import Drive
@@ -91,7 +92,7 @@ class StartScreen(FullScreen):
         yield BandPanel()
         for name, title in (("blocks", "Blocks"), ("steps", "What next")):
             table = Table(name)
-            table.show_header = False
+            table.has_header = False
             yield titled(table, title)
         yield PlainText(id="message")
 
@@ -164,7 +165,7 @@ class StartScreen(FullScreen):
         table = self.query_one("#blocks", Table)
         rows = format_block_rows(self._listed, today, self.size.width - TABLE_FRAME_CHARS)
         table.display = bool(rows)
-        table.cell_size = 0, max((row[-1][0].count("\n") + 1 for row in rows), default=1)
+        table.row_height = max((row[-1][0].count("\n") + 1 for row in rows), default=1)
         table.fill("<<<<", rows)
         band, step = choose_step(self._listed, self._sync.unsynced, today)
         self.query_one(BandPanel).show(band)

@@ -7,7 +7,7 @@ from fieldcam.season.commands.caliper_sheet import CaliperRow
 from fieldcam.season.commands.route_text import format_unfinished
 from fieldcam.season.commands.state import WalkState
 from fieldcam.types import Presence
-from fieldcam.ui.tui.widgets.basic import Cell
+from fieldcam.ui.tui.widgets.table import Cell
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.walk_text import build_end_band
 

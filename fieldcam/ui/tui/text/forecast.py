@@ -14,7 +14,7 @@ from fieldcam.report.names import shorten_names
 from fieldcam.report.summary import CropVerdict, ForecastSummary
 from fieldcam.report.trials import TrialSummary
 from fieldcam.ui.tui.text.setup import Subject
-from fieldcam.ui.tui.widgets.basic import Cell
+from fieldcam.ui.tui.widgets.table import Cell
 from fieldcam.ui.views.band import Band, Tone
 
 CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")

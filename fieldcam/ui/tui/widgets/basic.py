@@ -1,24 +1,21 @@
-"""The widgets that all screens share: text, buttons, tables, the band, top bar and footer."""
+"""The widgets that all screens share: text, buttons, the band, top bar and footer."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date, datetime
 from typing import ClassVar
 
-from rich.cells import cell_len
-from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.containers import Horizontal, VerticalScroll
 from textual.content import Content
-from textual.coordinate import Coordinate
-from textual.events import Click, Mount, MouseDown, MouseMove
+from textual.events import Mount, MouseDown, MouseMove
 from textual.message import Message
 from textual.scrollbar import ScrollBarRender
 from textual.style import Style
 from textual.visual import VisualType
 from textual.widget import Widget
-from textual.widgets import Button, DataTable, ProgressBar, Static
+from textual.widgets import Button, ProgressBar, Static
 
 from fieldcam._util.text import format_day
 from fieldcam.formats.capture_folders import recording_day
@@ -31,9 +28,6 @@ STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000
 WIDE_COLUMNS = 110
 """The width from which screens use their wide layout."""
-Line = str | tuple[str, str]
-"""Text, optionally with a style that may name a color of the theme, such as "bold $success"."""
-Cell = Line | list[Line]
 
 
 def resolve_style(style: str, colors: Mapping[str, str]) -> str:
@@ -87,93 +81,6 @@ class BigButton(Button, can_focus=False):
 
 class ScrollPanel(VerticalScroll, can_focus=False):
     """A scrolling panel that never takes the focus, so that the screen keeps the arrow keys."""
-
-
-class Table(DataTable[Text], can_focus=False):
-    """A table whose owner handles the keys, and whose cells follow the theme."""
-
-    class Clicked(Message):
-        """The message that a row was clicked."""
-
-        def __init__(self, table: Table, row: int) -> None:
-            super().__init__()
-            self.table = table
-            self.row = row
-
-    def __init__(self, id: str) -> None:
-        super().__init__(id=id, cursor_type="row", show_cursor=False)
-        self.cell_size = 0, 1
-        """The least width of the columns after the first, and the height of the rows.
-
-        With a height of 0, each row is as high as its text.
-        """
-        self._content: tuple[Sequence[str], Sequence[Sequence[Cell]]] = (), ()
-        self._shape: object = None
-        """What the table's size depended on when it was last built."""
-
-    def on_mount(self) -> None:
-        """Recolor the cells whenever the theme changes."""
-        self.app.theme_changed_signal.subscribe(self, lambda _: self._refill())
-
-    def watch_virtual_size(self) -> None:
-        """Ask for another layout if the table's height follows its rows.
-
-        A table measures its rows when it is idle. If a layout was already pending then, Textual
-        keeps the height that it cached before.
-        """
-        if self.styles.auto_dimensions:
-            self.call_later(self.refresh, layout=True)
-
-    def fill(self, headings: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
-        """Replace the content. Columns are aligned right, unless their heading begins with `<`."""
-        if (content := (headings, list(rows))) != self._content:
-            self._content = content
-            self._refill()
-
-    def select(self, row: int | None) -> None:
-        """Highlight a row and scroll to it, or highlight none."""
-        self.show_cursor = row is not None
-        if row is not None:
-            self.move_cursor(row=row)
-
-    def on_click(self, event: Click) -> None:
-        """Report the row that was clicked."""
-        if (row := event.style.meta.get("row", -1)) >= 0:
-            self.post_message(self.Clicked(self, row))
-
-    def _refill(self) -> None:
-        headings, rows = self._content
-        titles = [self._to_text(heading.removeprefix("<"), heading) for heading in headings]
-        texts = [list(map(self._to_text, row, headings, strict=False)) for row in rows]
-        widths = []
-        for index, title in enumerate(titles):
-            column = title, *(row[index] for row in texts)
-            width = max(cell_len(line) for text in column for line in text.plain.split("\n"))
-            widths.append(max(width, self.cell_size[0]) if index else width)
-        lines = [max(text.plain.count("\n") for text in row) + 1 for row in texts]
-        heights = [self.cell_size[1] or count for count in lines]
-        shape = list(headings), widths, heights
-        if shape == self._shape:  # Replacing the rows would lay out the whole screen again.
-            for row_index, row in enumerate(texts):
-                for column_index, text in enumerate(row):
-                    self.update_cell_at(Coordinate(row_index, column_index), text)
-            return
-        self._shape = shape
-        cursor = self.cursor_coordinate
-        self.clear(columns=True)
-        for title, width in zip(titles, widths, strict=True):
-            self.add_column(title, width=width)
-        for row, height in zip(texts, heights, strict=True):
-            self.add_row(*row, height=height)
-        self.cursor_coordinate = cursor
-
-    def _to_text(self, cell: Cell, heading: str) -> Text:
-        lines = []
-        cell_lines = cell if isinstance(cell, list) else [cell]
-        for line in cell_lines:
-            text, style = (line, "") if isinstance(line, str) else line
-            lines.append(Text(text, resolve_style(style, self.app.theme_variables)))
-        return Text("\n", justify="left" if heading.startswith("<") else "right").join(lines)
 
 
 class BandPanel(Horizontal):

@@ -12,10 +12,11 @@ from fieldcam._util.text import format_day
 from fieldcam.report.photos import Ring
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance
-from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, Table, set_titles, titled
+from fieldcam.ui.tui.widgets.basic import BigButton, PlainText, set_titles, titled
 from fieldcam.ui.tui.widgets.pairs import PairSheet
 from fieldcam.ui.tui.widgets.pictures import create_picture
 from fieldcam.ui.tui.widgets.scan import FruitletTable
+from fieldcam.ui.tui.widgets.table import Table
 from fieldcam.ui.views.band import FILLS, Tone
 from fieldcam.ui.views.check.view import Action, Candidates, CheckView, Control
 from fieldcam.ui.views.check_text import format_size_before

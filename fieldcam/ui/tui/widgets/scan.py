@@ -20,16 +20,9 @@ from fieldcam.season.commands.state import Stage
 from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.fruitlet_lists import FruitletList
 from fieldcam.ui.terminal.appearance import Appearance
-from fieldcam.ui.tui.widgets.basic import (
-    Cell,
-    Line,
-    PlainText,
-    Table,
-    resolve_style,
-    set_titles,
-    titled,
-)
+from fieldcam.ui.tui.widgets.basic import PlainText, resolve_style, set_titles, titled
 from fieldcam.ui.tui.widgets.pictures import LOADING, create_picture
+from fieldcam.ui.tui.widgets.table import Cell, Line, Table
 from fieldcam.ui.views.band import Band, Tone
 from fieldcam.ui.views.rows import NO_SIZE, RowText, Speed, format_row
 from fieldcam.ui.views.sketch import LiveSketch, PhotoSketch, sketch_photo
@@ -57,6 +50,7 @@ class FruitletTable(Table):
     def __init__(self, id: str, may_enlarge: bool = True) -> None:
         """Create the table. If it `may_enlarge` the sizes, it does so whenever all rows fit."""
         super().__init__(id)
+        self.row_height = None
         self._may_enlarge = may_enlarge
 
     def show(self, listed: FruitletList, cutoff_mm_per_day: float | None = None) -> None:
@@ -78,8 +72,7 @@ class FruitletTable(Table):
         sized = sum(row.diameter_mm is not None for row in fruitlets)
         spare_lines = self._height - len(rows) - (DIGIT_LINES - 1) * sized
         is_large = self._may_enlarge and sized > 0 and spare_lines >= 0
-        self.show_header = bool(rows) and not is_large
-        self.cell_size = 0, 0
+        self.has_header = bool(rows) and not is_large
         is_narrow = 0 < self.outer_size.width < MIN_FULL_CELLS
         self.cell_padding = int(not is_narrow)
         if is_narrow:
