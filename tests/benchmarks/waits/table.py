@@ -32,7 +32,7 @@ MANY_DATES = Figure("table with 40 dates, against 10, apart from starting", "tim
 MAX_GROWTH = 12
 """The most that ten times the input may take, as a multiple of the time and of the memory."""
 RUNS = 3
-"""For work that can be repeated, because one run's time varies by more than a limit's margin."""
+"""Work is repeated, because one run's time varies by more than a limit's margin."""
 MIN_JUDGED_S = 0.1
 """A shorter time counts as this, because the clock's steps would decide its ratio."""
 
@@ -91,6 +91,17 @@ def measure_samples(folder: Path) -> dict[str, float]:
     return {line: cost.cpu_s for line, cost in costs.items()} | call_api(samples, "samples")
 
 
+def time_repeatably(desk: Desk, line: str) -> float:
+    """Return a line's CPU seconds. An ingest gets the office as it was before its first run."""
+    if line == commands.INGEST:
+        office, before = desk.folder / "office", desk.folder / "office-before"
+        if not before.exists():
+            shutil.copytree(office, before)
+        shutil.rmtree(office)
+        shutil.copytree(before, office)
+    return desk.measure((line,))[line].cpu_s
+
+
 def compare_with_base(base: Checkout, size: str, folder: Path):
     """Yield the outcomes of the commands that must keep a ratio to the base, run by turns."""
     desks = [
@@ -102,8 +113,8 @@ def compare_with_base(base: Checkout, size: str, folder: Path):
     for line in commands.ON_A_FOLDER[: last + 1]:
         if not line.startswith((*ratios, "sync", "--data office")):
             continue
-        count = RUNS if line in ratios and line != commands.INGEST else 1
-        runs = [[desk.measure((line,))[line].cpu_s for desk in desks] for _ in range(count)]
+        count = RUNS if line in ratios else 1
+        runs = [[time_repeatably(desk, line) for desk in desks] for _ in range(count)]
         if line in ratios:
             current_s, base_s = zip(*runs, strict=True)
             yield Outcome(Figure(f"{size}: {line}"), current_s, base_s, ratios[line])
