@@ -33,12 +33,12 @@ SWITCH_INTERVAL_S = 0.001
 
 Saving a capture acquires the GIL a dozen times, and each may wait this long for the screen.
 """
-GC_THRESHOLDS = (700, 4, 25)
+GC_THRESHOLDS = (700, 4, 100)
 """The garbage collector's thresholds.
 
 Each screen has thousands of objects. With the defaults, every second capture triggers a full
-collection that delays keys by 40 to 80 ms. With these, every thirtieth does, and each capture
-leaves 0.2 MB of cycles until then.
+collection, which stops the keys and the live picture for up to 0.2 s. With these, about every
+fourth loop does, and each capture leaves 0.2 MB of cycles until then.
 """
 
 
