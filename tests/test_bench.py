@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from benchmarks import camera_walk
-from benchmarks.camera_walk import APP_CPU, LAST_VIEW, LIST, Driver, Loop, compare_loops
+from benchmarks.camera_walk import APP_CPU, BUSY, LIST, Driver, Loop, compare_loops, measure_busy_s
 from benchmarks.checkouts import CURRENT, ROOT, Checkout, extract_commit, measure_by_turns
 from benchmarks.demo_walk import MEMORY, MEMORY_GROWTH, summarize_memory
 from benchmarks.figures import Figure, Outcome, Run
@@ -28,11 +28,15 @@ def test_medians_are_compared(values: list[float], has_passed: bool) -> None:
     assert Outcome(VERDICT, values, [0.2, 1.0, 9.0]).has_passed is has_passed
 
 
-@pytest.mark.parametrize(("figure", "has_passed"), [(LAST_VIEW, False), (APP_CPU, True)])
+@pytest.mark.parametrize(("figure", "has_passed"), [(BUSY, False), (APP_CPU, True)])
 def test_only_explanatory_figures_may_double(figure: Figure, has_passed: bool) -> None:
     loop, base_loop = (Loop({figure: time_s}, True, [0.05, 0.05]) for time_s in (2.0, 1.0))
     outcome, _ = compare_loops(Driver.RIG, [loop], [base_loop])
     assert outcome.has_passed is has_passed
+
+
+def test_waiting_views_count_once_and_pauses_not_at_all() -> None:
+    assert measure_busy_s(views_s=[0.0, 1.0, 5.0], results_s=[2.0, 3.0, 5.5]) == 3.5
 
 
 @pytest.mark.parametrize("base_s", [-0.4, 0.0])
@@ -48,7 +52,7 @@ def test_list_at_the_end_of_the_loop_has_no_ratio(base_s: float) -> None:
 )
 def test_failed_walk_is_judged_with_further_rounds(rounds_s, has_passed, monkeypatch) -> None:
     def run_by_turns(walk, base, run_count):
-        loops = [Loop({LAST_VIEW: s}, True, [0.05, 0.05], 200) for s in (unused_s.pop(0), 1.0)]
+        loops = [Loop({BUSY: s}, True, [0.05, 0.05], 200) for s in (unused_s.pop(0), 1.0)]
         return [[loops[:1], loops[:1]]], [[loops[1:]]]
 
     unused_s = list(rounds_s)

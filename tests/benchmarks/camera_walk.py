@@ -52,7 +52,7 @@ WORKER_CPU = Figure("CPU time of the analysis worker per view")
 APP_CPU = Figure("CPU time of the other processes during a loop")
 EMULATOR_CPU = Figure("CPU time of the emulator during a loop")
 LIST = Figure("end of the loop to its list", goal=0.5)
-LAST_VIEW = Figure("last view to the list")
+BUSY = Figure("time in which a view of the loop awaits its result")
 KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
 BROKEN = Figure("loops that are not one complete pass of eight views", "%", 1, limit=100 * 2 / 36)
 PICTURE = Figure("time between live pictures", "ms", limit=250)
@@ -60,7 +60,8 @@ BROKEN_PLAIN = Figure("such loops in a plain terminal", "%", limit=0)
 UNLIMITED = APP_CPU, EMULATOR_CPU, LIST
 """The CPU times grow with the number of previews, and only explain the other figures.
 
-A list can be ready before the hand stops, so that delay is near zero, and its ratio means nothing.
+A list's delay is what the analysis takes beyond the loop, so its ratio magnifies any drift in the
+computer's speed. Two walks of the same code can differ by half. `BUSY` judges the whole time.
 """
 MAX_ROUNDS = 3
 TERMINAL_VARIABLES = {"COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
@@ -203,7 +204,8 @@ class Operator:
         views_s = list_times_s(log, "Saved")
         assert views_s, "No pass has started."
         ends = [event for event in log if event["kind"] == "PassEnded"]
-        listed_s = max(list_times_s(log, "VerdictReady")[-1], ends[-1]["at_s"])
+        results_s = list_times_s(log, "VerdictReady")
+        listed_s = max(results_s[-1], ends[-1]["at_s"])
         figures = {
             PREVIEW: 1000 * LOOP_S / len(previews_s),
             GAP: np.diff([start_s, *previews_s, end_s]).max(),
@@ -212,12 +214,18 @@ class Operator:
             APP_CPU: at_end[APP_CPU] - at_start[APP_CPU],
             EMULATOR_CPU: at_end[EMULATOR_CPU] - at_start[EMULATOR_CPU],
             LIST: listed_s - end_s,
-            LAST_VIEW: listed_s - views_s[-1],
+            BUSY: measure_busy_s(views_s, [*results_s[:-1], listed_s]),
         }
         is_whole = len(ends) == 1 and ends[0]["is_complete"] and ends[0]["views"] >= MIN_VIEWS
         during_pass_s = [delay for at_s, delay in key_delays_s.items() if at_s <= ends[-1]["at_s"]]
         pictures = sum(start_s < at_s < end_s for at_s in list_times_s(log, "Picture"))
         return Loop(figures, is_whole, during_pass_s, 1000 * LOOP_S / max(pictures, 1))
+
+
+def measure_busy_s(views_s: list[float], results_s: list[float]) -> float:
+    """Return how long any view was waiting, given when each was taken and had its result."""
+    starts_s = np.maximum(views_s, [-math.inf, *results_s[:-1]])
+    return float(np.sum(results_s - starts_s))
 
 
 def measure_spread_deg(views_s: list[float]) -> float:
