@@ -6,6 +6,7 @@ app does, turns away, and waits for the list. This needs umockdev.
 """
 
 import math
+import shutil
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -14,7 +15,7 @@ from enum import StrEnum
 from functools import partial
 from pathlib import Path
 from statistics import quantiles
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, mkdtemp
 from time import monotonic, process_time, thread_time
 
 import cv2
@@ -196,7 +197,9 @@ class Operator:
         key_delays_s = self.press_keys(end_s)
         at_end = self.measure_cpu_s()
         self.watch(away_s)
-        assert self.watch(away_s + PATIENCE_S, self.is_listed), "The list has not come."
+        if not self.watch(away_s + PATIENCE_S, self.is_listed):
+            kept = shutil.copytree(self.folder, mkdtemp(prefix="stalled-"), dirs_exist_ok=True)
+            raise AssertionError(f"The list has not come. The logs and the data are in {kept}.")
         self.watch(monotonic() + 1)  # The screen loads the check.
 
         log = read_log(self.folder)[known:]
