@@ -2,6 +2,7 @@
 
 import asyncio
 
+import pytest
 from support.screens import text_of
 
 from fieldcam.ui.terminal.base_app import BaseApp
@@ -55,5 +56,20 @@ def test_selected_row_is_visible_below_the_header():
         table.select(30)
         table.fill(("<tag",), [("1",), ("2",)])
         assert table.cursor_row == 1
+
+    drive(script)
+
+
+@pytest.mark.parametrize(("before", "after"), [(0, 3), (1, 3), (3, 1)])
+def test_height_follows_rows_that_arrive_while_a_layout_is_pending(before, after):
+    async def script(table, pilot):
+        table.has_header = False
+        table.fill(("<tag",), [("1",)] * before)
+        pilot.app.screen._clear_arrangement_cache()  # noqa: SLF001
+        pilot.app.screen._refresh_layout()  # noqa: SLF001
+        table.fill(("<tag",), [("1",)] * after)
+        await pilot.pause()
+        await pilot.pause()
+        assert table.size.height == after
 
     drive(script)

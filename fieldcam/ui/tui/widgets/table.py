@@ -95,6 +95,8 @@ class Table(ScrollView, can_focus=False):
             lines += [(number, pad_line(row, index)) for index in range(height)]
         if lines != self._lines:
             self._lines = lines
+            # While a layout is pending, Textual would keep the height that it has cached.
+            self._box_model_cache.clear()
             self.virtual_size = Size(sum(widths) + 2 * self.cell_padding * len(widths), len(lines))
             self.refresh()
 
