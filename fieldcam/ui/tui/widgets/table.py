@@ -28,8 +28,9 @@ Span = tuple[str, str]
 
 def split_cell(cell: Cell) -> list[Span]:
     """Return the text and the style of each of a cell's lines."""
+    lines = cell if isinstance(cell, list) else [cell]
     spans = []
-    for line in cell if isinstance(cell, list) else [cell]:
+    for line in lines:
         text, style = (line, "") if isinstance(line, str) else line
         spans += [(part, style) for part in strip_control_codes(text).split("\n")]
     return spans
