@@ -556,7 +556,7 @@ class Scan:
         return self.count is not None or self.checked.confirmation is Confirmation.COMPLETE
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False)
 class Cluster:
     """One tag's scans."""
 

@@ -4,6 +4,7 @@ A list that the journal lacks takes the tracker about 0.1 s and imports SciPy, s
 not ask for one. The rules that find and make them are in `storage/journal/lists.py`.
 """
 
+import weakref
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
@@ -44,11 +45,12 @@ from fieldcam.types.stored_lists import UNTOUCHED, Pixels, compute_digest
 
 CACHED_CLUSTERS = 1000
 
-_Version = tuple[Cluster, tuple[StatedTagSize, ...], DataFolder]
+_Version = tuple[weakref.ref[Cluster], tuple[StatedTagSize, ...], DataFolder]
 _cached_lists: dict[tuple[EntryId, int], list[tuple[_Version, ClusterLists]]] = {}
 """By block and tag, the lists of a cluster's last two versions.
 
-Each view of a walk makes a new version, and a screen may still ask for the one before.
+Each view of a walk makes a new version, and a screen may still ask for the one before. The
+reference is weak, because a cluster holds its entries, and each reader decodes its own copy.
 """
 
 
@@ -159,7 +161,7 @@ class StoredSeason(Season):
     def load_lists(self, tag_id: int) -> ClusterLists:
         """Return the lists of a cluster's scans. Any thread may call this."""
         cluster = self.get_cluster(tag_id)
-        version = cluster, self.tag_sizes, self.folder
+        version = weakref.ref(cluster), self.tag_sizes, self.folder
         cached = _cached_lists.get((self.block.id, tag_id), [])
         if (lists := next((lists for key, lists in cached if key == version), None)) is not None:
             return lists
@@ -168,7 +170,8 @@ class StoredSeason(Season):
         if len(_cached_lists) >= CACHED_CLUSTERS:
             _cached_lists.clear()
         if not lists.unreadable:
-            _cached_lists[self.block.id, tag_id] = [*cached[-1:], (version, lists)]
+            in_use = [(key, earlier) for key, earlier in cached if key[0]() is not None]
+            _cached_lists[self.block.id, tag_id] = [*in_use[-1:], (version, lists)]
         return lists
 
     def compare_method(
