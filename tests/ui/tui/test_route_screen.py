@@ -1,5 +1,6 @@
 """The Route screen, with each cluster's state and the open questions."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -28,6 +29,22 @@ def test_ten_trees_of_seven_clusters_fit_on_screen() -> None:
         await driven.press("o")
         text = driven.text
         assert all(f"{SYMBOLS[each.state][0]} {each.tag_id}" in text for each in stops)
+
+    drive(SMALL, script)
+
+
+def test_long_route_stays_where_it_was_scrolled_when_a_cluster_changes() -> None:
+    def at_state(state: ScanState):
+        stops = tuple(Stop(100 + n, str(n // 3 + 1), state) for n in range(180))
+        return replace(AIM, route=replace(AIM.route, stops=stops), tag_id=100)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(at_state(ScanState.TODO))
+        await driven.press("o", *["pagedown"] * 3, "up", "up")
+        before = re.findall(r"○ (\d{3})", driven.read("#trees"))
+        await driven.send(at_state(ScanState.MEASURED))
+        assert "100" not in before and len(before) > 9
+        assert re.findall(r"✓ (\d{3})", driven.read("#trees")) == before
 
     drive(SMALL, script)
 

@@ -7,10 +7,11 @@ from rich.text import Text
 from textual.widgets import DataTable
 
 from fieldcam.ui.tui.widgets.basic import resolve_style
-from fieldcam.ui.tui.widgets.table import Span
 
 MAX_ROW_HEIGHT = 4
 HEADING = "tree"
+GridRow = Sequence[tuple[str, str]]
+"""The text and the style of each cell. A second line moves beside the first if rows are low."""
 
 
 class Grid(DataTable[Text]):
@@ -18,7 +19,7 @@ class Grid(DataTable[Text]):
 
     def __init__(self, id: str) -> None:
         super().__init__(id=id, fixed_columns=1)
-        self._trees: Sequence[Sequence[Span]] = ()
+        self._trees: Sequence[GridRow] = ()
 
     def on_mount(self) -> None:
         """Recolor the cells whenever the theme changes."""
@@ -28,7 +29,7 @@ class Grid(DataTable[Text]):
         """Fit the cells to the new size."""
         self._rebuild()
 
-    def fill(self, trees: Sequence[Sequence[Span]]) -> None:
+    def fill(self, trees: Sequence[GridRow]) -> None:
         """Replace the rows, which are equally long and begin with their tree's name."""
         if trees != self._trees:
             self._trees = trees
@@ -49,12 +50,15 @@ class Grid(DataTable[Text]):
 
         colors = self.app.theme_variables
         rows = [[to_text(*cell) for cell in row] for row in trees]
-        cursor = self.cursor_coordinate
-        self.clear(columns=True)
+        widths = []
         for index in range(column_count):
-            widths = [cell_len(line) for row in rows for line in row[index].plain.split("\n")]
-            least = cell_width if index else len(HEADING)
-            self.add_column("" if index else HEADING, width=max([least, *widths]))
+            lines = (line for row in rows for line in row[index].plain.split("\n"))
+            widths.append(max([cell_width if index else len(HEADING), *map(cell_len, lines)]))
+        cursor, scrolled = self.cursor_coordinate, self.scroll_offset
+        self.clear(columns=True)
+        for index, column_width in enumerate(widths):
+            self.add_column("" if index else HEADING, width=column_width)
         for row in rows:
             self.add_row(*row, height=row_height)
+        self.scroll_to(*scrolled, animate=False, immediate=True)
         self.cursor_coordinate = cursor

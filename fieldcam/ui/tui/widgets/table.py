@@ -1,6 +1,6 @@
 """A table of text with one selected row.
 
-Textual's `DataTable` lays out each cell with Rich, which takes about 20 ms for a fruitlet list.
+Textual's `DataTable` lays out each cell with Rich, which takes about 30 ms for a fruitlet list.
 That list changes with each view of a loop, and a key would have to wait for it.
 """
 
