@@ -37,7 +37,7 @@ GC_THRESHOLDS = (700, 4, 100)
 """The garbage collector's thresholds.
 
 Each screen has thousands of objects. With the defaults, every second capture triggers a full
-collection, which stops the keys and the live picture for 0.2 s, or for a second with a farm's data.
+collection, which stops the keys and the live picture for 0.2 s, or up to 0.9 s with a farm's data.
 With these, about every fourth loop does, and each capture leaves 0.2 MB of cycles until then.
 """
 
