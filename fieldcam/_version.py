@@ -2,6 +2,6 @@
 
 from datetime import date
 
-__version__ = "0.13.0.dev2"
+__version__ = "0.13.0"
 EARLIEST_DAY = date(2026, 5, 1)
 """A system clock that shows an earlier day is wrong."""
