@@ -12,8 +12,8 @@ WORKERS ?= $(shell nproc)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 # docs/explanation/model-card.md describes this folder.
 REAL ?= ../shared/real
-# The last release, 0.12.0.
-BASE ?= f385fe8f
+# The last release, 0.13.0.
+BASE ?= 65e45627
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
