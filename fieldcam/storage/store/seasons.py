@@ -11,7 +11,7 @@ from dataclasses import dataclass, fields, replace
 from datetime import date
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import Self
+from typing import NamedTuple, Self
 
 from fieldcam.errors import CorruptResultError
 from fieldcam.storage.journal import events
@@ -45,12 +45,24 @@ from fieldcam.types.stored_lists import UNTOUCHED, Pixels, compute_digest
 
 CACHED_CLUSTERS = 1000
 
-_Version = tuple[weakref.ref[Cluster], tuple[StatedTagSize, ...], DataFolder]
+
+class _Version(NamedTuple):
+    """What a cluster's lists were made from."""
+
+    cluster: weakref.ref[Cluster]
+    """Weak, because a cluster holds its entries, and each reader decodes its own copy."""
+    tag_sizes: tuple[StatedTagSize, ...]
+    folder: DataFolder
+
+    @property
+    def is_in_use(self) -> bool:
+        return self.cluster() is not None
+
+
 _cached_lists: dict[tuple[EntryId, int], list[tuple[_Version, ClusterLists]]] = {}
 """By block and tag, the lists of a cluster's last two versions.
 
-Each view of a walk makes a new version, and a screen may still ask for the one before. The
-reference is weak, because a cluster holds its entries, and each reader decodes its own copy.
+Each view of a walk makes a new version, and a screen may still ask for the one before.
 """
 
 
@@ -161,7 +173,7 @@ class StoredSeason(Season):
     def load_lists(self, tag_id: int) -> ClusterLists:
         """Return the lists of a cluster's scans. Any thread may call this."""
         cluster = self.get_cluster(tag_id)
-        version = weakref.ref(cluster), self.tag_sizes, self.folder
+        version = _Version(weakref.ref(cluster), self.tag_sizes, self.folder)
         cached = _cached_lists.get((self.block.id, tag_id), [])
         if (lists := next((lists for key, lists in cached if key == version), None)) is not None:
             return lists
@@ -170,7 +182,7 @@ class StoredSeason(Season):
         if len(_cached_lists) >= CACHED_CLUSTERS:
             _cached_lists.clear()
         if not lists.unreadable:
-            in_use = [(key, earlier) for key, earlier in cached if key[0]() is not None]
+            in_use = [(key, earlier) for key, earlier in cached if key.is_in_use]
             _cached_lists[self.block.id, tag_id] = [*in_use[-1:], (version, lists)]
         return lists
 
