@@ -11,7 +11,7 @@ from fieldcam.ui.tui.widgets.basic import resolve_style
 MAX_ROW_HEIGHT = 4
 HEADING = "tree"
 GridRow = Sequence[tuple[str, str]]
-"""The text and the style of each cell. A second line moves beside the first if rows are low."""
+"""The text and the style of each cell. Two lines are joined if rows are one line high."""
 
 
 class Grid(DataTable[Text]):
@@ -50,13 +50,11 @@ class Grid(DataTable[Text]):
 
         colors = self.app.theme_variables
         rows = [[to_text(*cell) for cell in row] for row in trees]
-        widths = []
-        for index in range(column_count):
-            lines = (line for row in rows for line in row[index].plain.split("\n"))
-            widths.append(max([cell_width if index else len(HEADING), *map(cell_len, lines)]))
         cursor, scrolled = self.cursor_coordinate, self.scroll_offset
         self.clear(columns=True)
-        for index, column_width in enumerate(widths):
+        for index in range(column_count):
+            lines = (line for row in rows for line in row[index].plain.split("\n"))
+            column_width = max([cell_width if index else len(HEADING), *map(cell_len, lines)])
             self.add_column("" if index else HEADING, width=column_width)
         for row in rows:
             self.add_row(*row, height=row_height)
