@@ -60,6 +60,19 @@ def test_masks_have_the_exact_edge_of_their_fruit(radius_px):
 
 
 @pytest.mark.usefixtures("plain_light")
+def test_fruit_of_unlike_sizes_keeps_its_labels_in_one_batch():
+    small, large = draw_window(radius_px=9.0), draw_window(radius_px=35.0)
+    bank = Bank.load([Source([small, replace(large, cores=np.nan * large.cores)])], CPU)
+    batch = batches.draw_mask_batch(bank, 40)
+    widths_px = (batch.boxes[:40, 2:] - batch.boxes[:40, :2]).amin(1)
+    assert batch.has_core.tolist() == (widths_px < 30).tolist()
+    assert 0 < batch.has_core.sum() < 40 < len(batch.boxes)
+    for image, box, masks in zip(batch.images, batch.boxes, batch.masks, strict=False):
+        assert (masks[0] - image[0] / 255).abs().sum() < 0.05 * masks[0].sum()
+        assert box.tolist() == pytest.approx(find_white_box(image), abs=1.3)
+
+
+@pytest.mark.usefixtures("plain_light")
 def test_real_outline_teaches_its_width_but_not_its_ends():
     real, rendered = (
         batches.draw_mask_batch(load_bank(draw_window(is_rendered=each)), 1).masks[0]
@@ -67,7 +80,7 @@ def test_real_outline_teaches_its_width_but_not_its_ends():
     )
     is_rim = (real[1] > 0) & (real[1] < 1)
     assert 0.3 < real[3][is_rim].mean() < 0.7
-    assert rendered[3].all()
+    assert rendered[3][rendered[4] > 0].all()
 
 
 @pytest.mark.usefixtures("plain_light")

@@ -28,8 +28,10 @@ PASTED_FRACTION = 0.25
 MAX_BOXES = 48
 MIN_BOX_FRACTION = 0.55
 """A box with less than this fraction inside the crop becomes an ignore region."""
-PATCH_PX, MAX_PATCH_FRUIT_PX = 160, 80
-"""The side of the mask branch's images, and that of the largest box before pixels are skipped."""
+PATCH_PX, PATCH_STEP_PX = 160, 32
+"""The side of the mask branch's images, and the step between the sides of the patches in them."""
+PATCH_BOXES = 2
+"""A patch is at least this many times as wide as its box. Pixels are skipped to fit a large one."""
 EMPTY_FRACTION = 0.12
 EMPTY_SIDES_PX = (16.0, 80.0)
 
@@ -143,21 +145,45 @@ def draw_mask_batch(bank: Bank, count: int) -> MaskBatch:
     boxes = torch.cat([bank.boxes[windows, numbers], empty_boxes])
     everywhere = torch.cat([windows, empty_windows])
 
+    # Augmentation costs more than the network, so a small box gets only a corner of its image.
+    wanted_px = PATCH_BOXES * _get_long_sides(boxes)
+    sides_px = (PATCH_STEP_PX * (wanted_px / PATCH_STEP_PX).ceil()).clamp(max=PATCH_PX).long()
+    images = torch.zeros(len(boxes), 3, PATCH_PX, PATCH_PX)
+    masks = torch.zeros(count, 5, PATCH_PX, PATCH_PX)
+    for side_px in sides_px.unique().tolist():
+        (rows,) = torch.where(sides_px == side_px)
+        fruit = rows[rows < count]
+        patches = _cut_patches(bank, everywhere[rows], boxes[rows], numbers[fruit], side_px)
+        images[rows, :, :side_px, :side_px] = patches.images
+        masks[fruit, :, :side_px, :side_px] = patches.masks
+        boxes[rows] = patches.boxes
+    return MaskBatch(images, boxes, masks, bank.cores[windows, numbers, 0].isfinite())
+
+
+def _get_long_sides(boxes: Tensor) -> Tensor:
+    return (boxes[:, 2:] - boxes[:, :2]).amax(1)
+
+
+def _cut_patches(
+    bank: Bank, windows: Tensor, boxes: Tensor, numbers: Tensor, side_px: int
+) -> MaskBatch:
+    """Return squares around (B, 4) boxes in (B,) windows. The first hold the (N,) fruit."""
+    count = len(numbers)
     # The patches keep whole pixels, because resampling would move the edges.
-    strides = ((boxes[:, 2:] - boxes[:, :2]).amax(1, keepdim=True) / MAX_PATCH_FRUIT_PX).ceil()
+    strides = (PATCH_BOXES * _get_long_sides(boxes)[:, None] / side_px).ceil()
     signed = strides * _draw_mirrors(len(boxes))
     middles_px = _get_centers(boxes).floor() + 0.5
-    points_px = middles_px[..., None] + signed[..., None] * (torch.arange(PATCH_PX) - PATCH_PX // 2)
-    pixels, is_inside = bank.cut(everywhere, points_px)
-    boxes = _map_boxes(boxes[:, None], points_px.mean(2), 1 / signed, PATCH_PX)[:, 0]
+    points_px = middles_px[..., None] + signed[..., None] * (torch.arange(side_px) - side_px // 2)
+    pixels, is_inside = bank.cut(windows, points_px)
+    boxes = _map_boxes(boxes[:, None], points_px.mean(2), 1 / signed, side_px)[:, 0]
     images = pixels[:, :3] / 255
     if backdrops := _draw_backdrops(bank, windows):
         behind, _ = backdrops  # Only renders have a backdrop to replace.
-        photos, _, _ = _cut_crops(bank, behind, PATCH_PX, 1.0)
+        photos, _, _ = _cut_crops(bank, behind, side_px, 1.0)
         first = len(behind)
         images[:first] = paste_behind(images[:first], pixels[:first, 4:] == Part.BACKDROP, photos)
 
-    masks = _draw_masks(bank, windows, numbers, pixels[:count], points_px[:count])
+    masks = _draw_masks(bank, windows[:count], numbers, pixels[:count], points_px[:count])
     masks = torch.cat([masks, is_inside[:count]], 1)
     is_turned = torch.rand(len(boxes), 1, 1, 1) < TRANSPOSE_CHANCE
     masks = torch.where(is_turned[:count], masks.mT, masks)
@@ -165,7 +191,7 @@ def draw_mask_batch(bank: Bank, count: int) -> MaskBatch:
         images=255 * augment(torch.where(is_turned, images.mT, images)),
         boxes=torch.where(is_turned[:, 0, 0], _swap_axes(boxes), boxes),
         masks=masks,
-        has_core=bank.cores[windows, numbers, 0].isfinite(),
+        has_core=bank.cores[windows[:count], numbers, 0].isfinite(),
     )
 
 
