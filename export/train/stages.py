@@ -37,6 +37,7 @@ from export.data.stereo.dataset import StereoBatches
 from export.evaluate.frames import format_frame_table, measure_frames
 from export.evaluate.fruitlet_photos import format_photo_table, match_photos
 from export.models.backbone import load_features
+from export.models.detector import Detector
 from export.models.mask_branch import MaskBranch
 from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
 from export.train import calibration
@@ -151,9 +152,9 @@ class Training:
         without_frames = bank.leave_out(len(sources) - 1)
         backbone = load_features()
         train_detector(model.detector, backbone, without_frames, recipe.schedule, self._checkpoints)
-        save_weights(model, {}, self._made / f"detector-{BEFORE_FRAMES}.safetensors")
+        save_weights(model, {}, self._get_detector_path(BEFORE_FRAMES))
         train_detector(model.detector, backbone, bank, recipe.last_schedule, self._checkpoints)
-        save_weights(model, {}, self._made / f"detector-{FINAL}.safetensors")
+        save_weights(model, {}, self._get_detector_path(FINAL))
 
     def masks(self) -> None:
         """Train the mask branch."""
@@ -202,8 +203,14 @@ class Training:
     def calibrate(self) -> None:
         """Convert Mask R-CNN, and fit the edge bias and the stated sd of a new mask branch.
 
-        If only the detector of `start` was trained further, its sizes keep their calibration.
+        If only one part of `start` was trained further, the other stays as it is. A mask branch
+        that stays keeps its calibration.
         """
+        if not (self._masks.exists() or self._get_detector_path(FINAL).exists()):
+            raise InputError(
+                "This recipe has trained no part of Mask R-CNN yet.",
+                "Run the stage `detector` or `masks` first.",
+            )
         if self.start and not self._masks.exists():
             model, metadata = load_start(self.start)
             masks = model.masks
@@ -262,6 +269,18 @@ class Training:
     def _checkpoints(self) -> Path:
         return self.work / "checkpoints"
 
+    def _get_detector_path(self, name: str) -> Path:
+        return self._made / f"detector-{name}.safetensors"
+
+    def _load_detector(self, name: str) -> Detector:
+        """Load a trained detector, and move it back toward that of `start`."""
+        detector = load_weights(self._get_detector_path(name))[0].detector
+        if self.start:
+            initial = self._load_start().detector.state_dict()
+            for key, weights in detector.state_dict().items():
+                weights.lerp_(initial[key], self.recipe.detector.start_share)
+        return detector
+
     def _load_start(self) -> FruitletMaskRCNN:
         return load_start(self.start)[0] if self.start else FruitletMaskRCNN()
 
@@ -310,14 +329,13 @@ class Training:
 
     def _convert(self, name: str, masks: MaskBranch, fitted: dict[str, Any]) -> None:
         """Join a detector with a mask branch, and write their files to the folder of its name."""
-        model, _ = load_weights(self._made / f"detector-{name}.safetensors")
+        model = self._load_start()
         model.masks = masks
-        if self.start:
-            initial = self._load_start().detector.state_dict()
-            for key, weights in model.detector.state_dict().items():
-                weights.lerp_(initial[key], self.recipe.detector.start_share)
         recipe = msgspec.to_builtins(self.recipe)
-        parts = ["renders", "labels", "detector"]
+        parts = ["renders", "labels"]
+        if self._get_detector_path(FINAL).exists() or not self.start:
+            model.detector = self._load_detector(name)
+            parts.append("detector")
         if self._masks.exists():
             parts += ["masks", "calibration_pairs"]
         metadata = {

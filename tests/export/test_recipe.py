@@ -12,8 +12,10 @@ import torch
 from export.__main__ import main
 from export.convert.segmentation import BUNDLED_WEIGHTS
 from export.models.backbone import BUNDLED_BLOCKS, BUNDLED_MODEL, Dinov2Features, OnnxFeatures
+from export.models.mask_rcnn import load_weights, save_weights
 from export.train import stages
 from export.train.recipe import read_recipe
+from fieldcam.errors import InputError
 from fieldcam.formats.images import read_image
 from fieldcam.types.images import brighten
 from fieldcam.vision.backbone import PATCH_MM, PATCH_PX, Backbone
@@ -86,6 +88,31 @@ def test_tiny_recipe_makes_every_network(few_photos, tmp_path, monkeypatch, caps
     recipe.write_text(text.replace("steps = 2", "steps = 3"))
     assert main([*command, "--stages", "bundle"]) == 2
     assert "made no network" in capsys.readouterr().err
+
+
+@pytest.fixture
+def continued(tmp_path):
+    for name in stages.DATA_SETS:
+        (tmp_path / name).mkdir()
+    return stages.Training(read_recipe(RECIPE), tmp_path, tmp_path / "work", BUNDLED_WEIGHTS)
+
+
+def test_new_mask_branch_joins_the_detector_that_it_started_with(continued, monkeypatch):
+    model, _ = load_weights(BUNDLED_WEIGHTS)
+    model.masks.out.bias.data.fill_(0.25)
+    save_weights(model, {}, continued._masks)
+    monkeypatch.setattr(stages.Training, "_fit_calibration", lambda *_: {"edge_bias_px": 0.5})
+    continued.run(["calibrate"])
+
+    made, metadata = load_weights(continued._made / stages.FINAL / BUNDLED_WEIGHTS.name)
+    torch.testing.assert_close(made.state_dict(), model.state_dict(), rtol=0, atol=0)
+    assert metadata["edge_bias_px"] == 0.5
+    assert "masks" in metadata["recipe"] and "detector" not in metadata["recipe"]
+
+
+def test_calibration_before_any_training_names_the_missing_stages(continued):
+    with pytest.raises(InputError, match="`detector` or `masks`"):
+        continued.run(["calibrate"])
 
 
 def measure_one_tag(models, folder, measure=stages.measure_frames):
