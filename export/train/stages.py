@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import msgspec
@@ -37,7 +38,6 @@ from export.data.stereo.dataset import StereoBatches
 from export.evaluate.frames import format_frame_table, measure_frames
 from export.evaluate.fruitlet_photos import format_photo_table, match_photos
 from export.models.backbone import load_features
-from export.models.detector import Detector
 from export.models.mask_branch import MaskBranch
 from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
 from export.train import calibration
@@ -81,6 +81,13 @@ SEGMENTATION_CREDIT = (
 )
 
 
+def _require(path: Path, stage: str) -> Path:
+    """Return a file that a stage makes, or raise InputError if it is missing."""
+    if not path.exists():
+        raise InputError(f"{path} does not exist.", f"Run the stage `{stage}` first.")
+    return path
+
+
 @dataclass(frozen=True, slots=True)
 class Training:
     """A recipe, the folder of the data sets, and the folder for everything that is made."""
@@ -102,6 +109,8 @@ class Training:
         for number, stage in enumerate(stages, 1):
             sys.stderr.write(f"Stage {number} of {len(stages)}: {stage}\n")
             getattr(self, stage)()
+        if (self.made / FINAL).exists():
+            sys.stderr.write(f"This recipe's networks are in {self.made / FINAL}\n")
 
     def render(self) -> None:
         """Render the training windows and the calibration pairs, on every core."""
@@ -125,7 +134,8 @@ class Training:
     def outline(self) -> None:
         """Let SAM draw masks in some of the photos' boxes."""
         labels = self.recipe.labels
-        boxes = {"fruitlet_photos": self._completed_labels, "fruit": self.real / "fruit"}
+        completed = _require(self._completed_labels, "label")
+        boxes = {"fruitlet_photos": completed, "fruit": self.real / "fruit"}
         for name, path in boxes.items():
             write_masks(path, self.work / "outlines" / name, (), labels.outlines, labels.sam)
 
@@ -135,7 +145,7 @@ class Training:
         torch.manual_seed(recipe.schedule.seed)
         model = self._load_start()
         mix = recipe.mix
-        photos = read_windows(load_labeled_images(self._completed_labels))
+        photos = read_windows(load_labeled_images(_require(self._completed_labels, "label")))
         fruit = map(ignore_slivers, read_windows(load_labeled_images(self.real / "fruit")))
         frames = (
             window
@@ -172,7 +182,7 @@ class Training:
         model = self._load_start()
         bank = Bank.load(sources, choose_device())
         train_masks(model.masks, bank, recipe.schedule, self._checkpoints)
-        save_weights(model, {}, self._masks)
+        save_weights(model, {}, self.masks_path)
 
     def stereo(self) -> None:
         """Train RAFT-Stereo, and convert it."""
@@ -189,16 +199,16 @@ class Training:
             "recipe": msgspec.to_builtins({"renders": renders, "stereo": recipe}),
         }
         stereo_files.export_network(
-            network, recipe.iterations, recipe.least_confidence, metadata, self._made / FINAL
+            network, recipe.iterations, recipe.least_confidence, metadata, self.made / FINAL
         )
 
     def spurs(self) -> None:
         """Render the spur network's scenes, train it, and convert it."""
-        train_spurs(self.recipe.spurs, self.work / "spurs", self._checkpoints, self._made / FINAL)
+        train_spurs(self.recipe.spurs, self.work / "spurs", self._checkpoints, self.made / FINAL)
 
     def members(self) -> None:
         """Train the member network on simulated geometry."""
-        train_members(self.recipe.members, self._checkpoints, self._made / FINAL)
+        train_members(self.recipe.members, self._checkpoints, self.made / FINAL)
 
     def calibrate(self) -> None:
         """Convert Mask R-CNN, and fit the edge bias and the stated sd of a new mask branch.
@@ -206,29 +216,30 @@ class Training:
         If only one part of `start` was trained further, the other stays as it is. A mask branch
         that stays keeps its calibration.
         """
-        if not (self._masks.exists() or self._get_detector_path(FINAL).exists()):
+        if not (self.masks_path.exists() or self._get_detector_path(FINAL).exists()):
             raise InputError(
                 "This recipe has trained no part of Mask R-CNN yet.",
                 "Run the stage `detector` or `masks` first.",
             )
-        if self.start and not self._masks.exists():
+        if self.start and not self.masks_path.exists():
             model, metadata = load_start(self.start)
             masks = model.masks
             fitted = {key: metadata[key] for key in metadata if key in CALIBRATION}
         else:
-            masks = load_weights(self._masks)[0].masks
+            masks = load_weights(_require(self.masks_path, "masks"))[0].masks
             fitted = self._fit_calibration(masks)
         for name in (BEFORE_FRAMES, FINAL):
-            self._convert(name, masks, fitted)
+            self._convert(name, masks, fitted, self.made / name)
 
     def quantize(self) -> None:
         """Make the 8-bit copy of the stereo network."""
-        pairs = [path for _, path in self._list_pairs()]
-        quantize_folder(self._made / FINAL, self._made / FINAL / Precision.INT8, pairs)
+        made = _require(self.made / FINAL, "stereo")
+        quantize_folder(made, made / Precision.INT8, self._find_pairs())
 
     def evaluate(self) -> None:
         """Print the figures on the real images that the networks were not trained on."""
-        final, before = (find_models(named=self._made / name) for name in (FINAL, BEFORE_FRAMES))
+        folders = (_require(self.made / name, "calibrate") for name in (FINAL, BEFORE_FRAMES))
+        final, before = (find_models(named=folder) for folder in folders)
         photos = match_photos(final.segmentation, self.real / "fruitlet_photos", Split.TEST)
         print(format_photo_table(list(photos), final.segmentation))
         frames = measure_frames(replace(before, stereo=final.stereo), self.real / "fruitlets")
@@ -237,7 +248,7 @@ class Training:
 
     def bundle(self) -> None:
         """Replace the bundled networks by those that were made. The others stay."""
-        made = self._made / FINAL
+        made = self.made / FINAL
         if not made.exists():
             raise InputError("This recipe has made no network yet.", "Run the other stages first.")
         for folder in (made, made / Precision.INT8):
@@ -252,7 +263,7 @@ class Training:
             shutil.copy(weights, BUNDLED_WEIGHTS)
 
     @property
-    def _made(self) -> Path:
+    def made(self) -> Path:
         """The folder of this recipe's networks, so that those of another are never bundled."""
         start_sha256 = self.start and hash_file(self.start)
         return self.work / f"run-{compute_fingerprint([self.recipe, start_sha256])}"
@@ -262,24 +273,25 @@ class Training:
         return self.work / "labels" / "fruitlet_photos.json"
 
     @property
-    def _masks(self) -> Path:
-        return self._made / "masks.safetensors"
+    def masks_path(self) -> Path:
+        """The file of this recipe's mask branch."""
+        return self.made / "masks.safetensors"
 
     @property
     def _checkpoints(self) -> Path:
         return self.work / "checkpoints"
 
     def _get_detector_path(self, name: str) -> Path:
-        return self._made / f"detector-{name}.safetensors"
+        return self.made / f"detector-{name}.safetensors"
 
-    def _load_detector(self, name: str) -> Detector:
+    def _load_with_new_detector(self, name: str) -> FruitletMaskRCNN:
         """Load a trained detector, and move it back toward that of `start`."""
-        detector = load_weights(self._get_detector_path(name))[0].detector
+        model, _ = load_weights(_require(self._get_detector_path(name), "detector"))
         if self.start:
             initial = self._load_start().detector.state_dict()
-            for key, weights in detector.state_dict().items():
+            for key, weights in model.detector.state_dict().items():
                 weights.lerp_(initial[key], self.recipe.detector.start_share)
-        return detector
+        return model
 
     def _load_start(self) -> FruitletMaskRCNN:
         return load_start(self.start)[0] if self.start else FruitletMaskRCNN()
@@ -294,52 +306,63 @@ class Training:
         chosen = (job for each in jobs for job in islice(each, self.recipe.calibration_pairs))
         return [(job, self.work / "pairs" / job.name) for job in chosen]
 
+    def _find_pairs(self) -> list[Path]:
+        return [_require(path, "render") for _, path in self._list_pairs()]
+
     def _list_windows(self, is_stereo_only: bool = False) -> list[Path]:
-        paths = [
-            path
+        return [
+            _require(path, "render")
             for kind in self.recipe.renders
             if kind.stereo or not is_stereo_only
             for seed in kind.seeds
             for path in kind.list_files(self.work / "windows", seed)
         ]
-        if missing := [path for path in paths if not path.exists()]:
-            raise InputError(f"{missing[0]} does not exist.", "Run the stage `render` first.")
-        return paths
 
     def _read_rendered(self) -> Iterator[Window]:
         return mark_some(map(read_window, self._list_windows()), 0)
 
     def _read_outlined(self, name: str) -> Iterator[Window]:
-        images = load_labeled_images(self.work / "outlines" / name / "annotations.json")
+        path = self.work / "outlines" / name / "annotations.json"
+        images = load_labeled_images(_require(path, "outline"))
         return read_windows(filter(has_masks, images))
 
     def _fit_calibration(self, masks: MaskBranch) -> dict[str, Any]:
-        self._convert(FINAL, masks, {})
-        models = find_models(named=self._made / FINAL)
-        pairs = [path for _, path in self._list_pairs()]
-        rendered = list(calibration.measure_rendered_errors(Pipeline.from_models(models), pairs))
-        photos = match_photos(models.segmentation, self.real / "fruitlet_photos", Split.CALIBRATION)
-        real = list(calibration.measure_real_errors(photos))
+        # An interruption must not leave an uncalibrated network where `bundle` would take it.
+        with TemporaryDirectory() as scratch:
+            if (self.made / FINAL).exists():  # It may have a new stereo network.
+                shutil.copytree(self.made / FINAL, scratch, dirs_exist_ok=True)
+            self._convert(FINAL, masks, {}, Path(scratch))
+            models = find_models(named=Path(scratch))
+            pipeline = Pipeline.from_models(models)
+            rendered = list(calibration.measure_rendered_errors(pipeline, self._find_pairs()))
+            photos = match_photos(
+                models.segmentation, self.real / "fruitlet_photos", Split.CALIBRATION
+            )
+            real = list(calibration.measure_real_errors(photos))
         sys.stderr.write(f"Calibrating on {len(rendered)} rendered and {len(real)} real sizes.\n")
         if not (rendered and real):
+            sys.stderr.write("That is too few, so the network stays uncalibrated.\n")
             return {}
         bias_px = calibration.fit_edge_bias_px(rendered)
         uncertainty = calibration.fit_uncertainty(rendered, real, bias_px)
         return {"edge_bias_px": bias_px, "uncertainty": asdict(uncertainty)}
 
-    def _convert(self, name: str, masks: MaskBranch, fitted: dict[str, Any]) -> None:
-        """Join a detector with a mask branch, and write their files to the folder of its name."""
-        model = self._load_start()
-        model.masks = masks
+    def _convert(self, name: str, masks: MaskBranch, fitted: dict[str, Any], out: Path) -> None:
+        """Join the detector of a name with a mask branch, and write their files to a folder."""
         recipe = msgspec.to_builtins(self.recipe)
         parts = ["renders", "labels"]
-        if self._get_detector_path(FINAL).exists() or not self.start:
-            model.detector = self._load_detector(name)
+        if self.start and not self._get_detector_path(FINAL).exists():
+            model, kept = load_start(self.start)
+            score_threshold = kept["score_threshold"]
+        else:
+            model = self._load_with_new_detector(name)
+            score_threshold = self.recipe.detector.score_threshold
             parts.append("detector")
-        if self._masks.exists():
+        model.masks = masks
+        if self.masks_path.exists():
             parts += ["masks", "calibration_pairs"]
         metadata = {
-            "score_threshold": self.recipe.detector.score_threshold,
+            "score_threshold": score_threshold,
             **OUTLINE_LIMITS,
             **fitted,
             "attribution": SEGMENTATION_CREDIT,
@@ -348,5 +371,5 @@ class Training:
             "start_sha256": self.start and hash_file(self.start),
             "recipe": {part: recipe[part] for part in parts},
         }
-        save_weights(model, metadata, self._made / name / BUNDLED_WEIGHTS.name)
-        get_sidecar_path(export_network(model, metadata, self._made / name)).unlink()
+        save_weights(model, metadata, out / BUNDLED_WEIGHTS.name)
+        get_sidecar_path(export_network(model, metadata, out)).unlink()

@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
@@ -94,25 +95,58 @@ def test_tiny_recipe_makes_every_network(few_photos, tmp_path, monkeypatch, caps
 def continued(tmp_path):
     for name in stages.DATA_SETS:
         (tmp_path / name).mkdir()
-    return stages.Training(read_recipe(RECIPE), tmp_path, tmp_path / "work", BUNDLED_WEIGHTS)
+    recipe = tmp_path / "recipe.toml"
+    recipe.write_text(re.sub(r"score_threshold = .*", "score_threshold = 0.5", RECIPE.read_text()))
+    return stages.Training(read_recipe(recipe), tmp_path, tmp_path / "work", BUNDLED_WEIGHTS)
 
 
 def test_new_mask_branch_joins_the_detector_that_it_started_with(continued, monkeypatch):
-    model, _ = load_weights(BUNDLED_WEIGHTS)
+    model, bundled = load_weights(BUNDLED_WEIGHTS)
     model.masks.out.bias.data.fill_(0.25)
-    save_weights(model, {}, continued._masks)
+    save_weights(model, {}, continued.masks_path)
     monkeypatch.setattr(stages.Training, "_fit_calibration", lambda *_: {"edge_bias_px": 0.5})
     continued.run(["calibrate"])
 
-    made, metadata = load_weights(continued._made / stages.FINAL / BUNDLED_WEIGHTS.name)
+    made, metadata = load_weights(continued.made / stages.FINAL / BUNDLED_WEIGHTS.name)
     torch.testing.assert_close(made.state_dict(), model.state_dict(), rtol=0, atol=0)
     assert metadata["edge_bias_px"] == 0.5
+    assert metadata["score_threshold"] == bundled["score_threshold"]
     assert "masks" in metadata["recipe"] and "detector" not in metadata["recipe"]
 
 
-def test_calibration_before_any_training_names_the_missing_stages(continued):
-    with pytest.raises(InputError, match="`detector` or `masks`"):
+def test_interrupted_calibration_leaves_nothing_to_bundle(continued, monkeypatch):
+    def interrupt(_):
+        raise KeyboardInterrupt
+
+    save_weights(load_weights(BUNDLED_WEIGHTS)[0], {}, continued.masks_path)
+    monkeypatch.setattr(stages.Pipeline, "from_models", interrupt)
+    with pytest.raises(KeyboardInterrupt):
         continued.run(["calibrate"])
+    assert not list(continued.work.rglob("*.onnx"))
+
+
+@pytest.mark.parametrize(
+    ("stage", "missing"),
+    [
+        ("outline", "label"),
+        ("detector", "label"),
+        ("masks", "outline"),
+        ("calibrate", "masks"),
+        ("quantize", "stereo"),
+        ("evaluate", "calibrate"),
+    ],
+)
+def test_stage_that_runs_too_early_names_the_missing_one(continued, stage, missing):
+    (continued.real / "fruitlet_photos/labels.json").write_text("{}")
+    with pytest.raises(InputError, match=f"`{missing}` first"):
+        continued.run([stage])
+
+
+def test_new_mask_branch_without_a_start_needs_a_detector(continued):
+    fresh = replace(continued, start=None)
+    save_weights(load_weights(BUNDLED_WEIGHTS)[0], {}, fresh.masks_path)
+    with pytest.raises(InputError, match="`detector` first"):
+        fresh.run(["calibrate"])
 
 
 def measure_one_tag(models, folder, measure=stages.measure_frames):
