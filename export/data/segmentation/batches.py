@@ -150,7 +150,7 @@ def draw_mask_batch(bank: Bank, count: int) -> MaskBatch:
     sides_px = (PATCH_STEP_PX * (wanted_px / PATCH_STEP_PX).ceil()).clamp(max=PATCH_PX).long()
     images = torch.zeros(len(boxes), 3, PATCH_PX, PATCH_PX)
     masks = torch.zeros(count, 5, PATCH_PX, PATCH_PX)
-    for side_px in sides_px.unique().tolist():
+    for side_px in sorted(set(sides_px.tolist())):
         (rows,) = torch.where(sides_px == side_px)
         fruit = rows[rows < count]
         patches = _cut_patches(bank, everywhere[rows], boxes[rows], numbers[fruit], side_px)
