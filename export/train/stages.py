@@ -348,7 +348,7 @@ class Training:
         return {"edge_bias_px": bias_px, "uncertainty": asdict(uncertainty)}
 
     def _convert(self, name: str, masks: MaskBranch, fitted: dict[str, Any], out: Path) -> None:
-        """Join the detector of a name with a mask branch, and write their files to a folder."""
+        """Join the detector `name` with a mask branch, and write their files to `out`."""
         recipe = msgspec.to_builtins(self.recipe)
         parts = ["renders", "labels"]
         if self.start and not self._get_detector_path(FINAL).exists():

@@ -150,6 +150,7 @@ def draw_mask_batch(bank: Bank, count: int) -> MaskBatch:
     sides_px = (PATCH_STEP_PX * (wanted_px / PATCH_STEP_PX).ceil()).clamp(max=PATCH_PX).long()
     images = torch.zeros(len(boxes), 3, PATCH_PX, PATCH_PX)
     masks = torch.zeros(count, 5, PATCH_PX, PATCH_PX)
+    has_core = torch.zeros(count, dtype=torch.bool)
     for side_px in sorted(set(sides_px.tolist())):
         (rows,) = torch.where(sides_px == side_px)
         fruit = rows[rows < count]
@@ -157,7 +158,8 @@ def draw_mask_batch(bank: Bank, count: int) -> MaskBatch:
         images[rows, :, :side_px, :side_px] = patches.images
         masks[fruit, :, :side_px, :side_px] = patches.masks
         boxes[rows] = patches.boxes
-    return MaskBatch(images, boxes, masks, bank.cores[windows, numbers, 0].isfinite())
+        has_core[fruit] = patches.has_core
+    return MaskBatch(images, boxes, masks, has_core)
 
 
 def _get_long_sides(boxes: Tensor) -> Tensor:
@@ -167,7 +169,10 @@ def _get_long_sides(boxes: Tensor) -> Tensor:
 def _cut_patches(
     bank: Bank, windows: Tensor, boxes: Tensor, numbers: Tensor, side_px: int
 ) -> MaskBatch:
-    """Return squares around (B, 4) boxes in (B,) windows. The first hold the (N,) fruit."""
+    """Return square patches around (B, 4) boxes in (B,) windows.
+
+    The first N boxes hold fruit, and (N,) `numbers` gives each one's index in its window.
+    """
     count = len(numbers)
     # The patches keep whole pixels, because resampling would move the edges.
     strides = (PATCH_BOXES * _get_long_sides(boxes)[:, None] / side_px).ceil()
